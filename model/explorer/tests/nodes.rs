@@ -79,6 +79,53 @@ fn an_incomplete_view_ends_the_exploration_with_an_error() {
     assert!(text.contains("100)] or []."), "{text}");
 }
 
+/// A node whose view omits its counter of ticks.
+struct Clock {
+    ticks: u32,
+    is_expired: bool,
+    /// Input at which the node looks at the counter.
+    looks_at: &'static str,
+    requests: u32,
+}
+
+impl Node for Clock {
+    type Message = ();
+    type Input = &'static str;
+    type View = (bool, u32);
+
+    fn deliver(&mut self, _: u64, (): ()) {}
+
+    fn input(&mut self, input: &&'static str) {
+        self.ticks += u32::from(*input == "tick");
+        self.requests += u32::from(*input == "request");
+        self.is_expired |= *input == self.looks_at && self.ticks >= 150;
+    }
+
+    fn inputs(&self) -> Vec<&'static str> {
+        vec!["tick", "request"]
+    }
+
+    fn take_messages(&mut self) -> Vec<(u64, ())> {
+        Vec::new()
+    }
+
+    fn view(&self) -> (bool, u32) {
+        (self.is_expired, self.requests)
+    }
+}
+
+#[test]
+fn the_audit_finds_a_counter_of_ticks_that_the_view_omits() {
+    for (looks_at, expected) in [("tick", "\"tick\" (149 times)"), ("request", "\"tick\" (150 times)")] {
+        let nodes = Nodes::new(1, move |_| Clock { ticks: 0, is_expired: false, looks_at, requests: 0 })
+            .limit(2, |input| *input == "request");
+        let Err(Error::View(text)) = explore(&nodes).run() else {
+            panic!("{looks_at}: the audit found nothing")
+        };
+        assert!(text.contains(expected), "{text}");
+    }
+}
+
 #[test]
 fn a_violation_is_saved_as_a_page_a_test_and_a_junit_file() {
     let nodes = Nodes::new(2, counter(false))

@@ -2,13 +2,16 @@
 //!
 //! The audit runs the cluster at random. If a node reaches a view that a node with the same id has reached before, by
 //! other events, it tests whether the rest of the execution would have been the same for that one.
+//!
+//! An input without a visible effect may still change something that the view omits, such as a counter of ticks. So the
+//! audit also repeats such inputs many times in a row.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry::{Occupied, Vacant};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use super::actor::{EventOf, happen};
-use super::execution::{Idle, Outcome, Random, execute};
+use super::execution::{Idle, Life, Outcome, Random, execute};
 use super::quiet::Quiet;
 use super::{Event, Node, Nodes};
 use crate::error::Error;
@@ -19,6 +22,8 @@ use crate::trace;
 pub(super) const EXECUTIONS: u64 = 500;
 /// Number of pairs of nodes with equal views for each one that is compared.
 const SAMPLE_EVERY: usize = 4;
+/// Numbers of times that an input without a visible effect is repeated.
+const REPETITIONS: [usize; 8] = [1, 1, 2, 3, 5, 10, 30, 200];
 
 /// Statistics of an [audit](Nodes::audit). If `compared` is low, an audit without errors proves little.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -34,7 +39,8 @@ impl<N: Node> Nodes<N> {
     /// Looks for nodes with equal [views](Node::view) that behave differently, in this many random executions. Every
     /// exploration starts with such an audit.
     ///
-    /// The audit also tests [`Node::is_dead`].
+    /// Inputs that do not change the view are repeated up to 200 times, to reveal a counter that the view omits. The
+    /// audit also tests [`Node::is_dead`].
     ///
     /// # Errors
     ///
@@ -44,7 +50,11 @@ impl<N: Node> Nodes<N> {
         let mut known: HashMap<(u64, u128), Vec<EventOf<N>>> = HashMap::new();
         let (mut random, mut idle) = (Random(0), Idle::<N>::new());
         for _ in 0..executions {
-            for life in execute(self, &mut random, &mut idle)? {
+            let lives = execute(self, &mut random, &mut idle)?;
+            if !lives.is_empty() {
+                self.repeat_idle_input(&lives[random.below(lives.len())], &idle, &mut random)?;
+            }
+            for life in lives {
                 audit.events += life.events.len() as u64;
                 for (at, view) in life.views.iter().enumerate() {
                     let (past, future) = life.events.split_at(at);
@@ -52,13 +62,7 @@ impl<N: Node> Nodes<N> {
                         Vacant(place) => drop(place.insert(past.to_vec())),
                         Occupied(other) if *other.get() != past && random.below(SAMPLE_EVERY) == 0 => {
                             audit.compared += 1;
-                            if self.differ(life.id, [past, other.get()], future) {
-                                return Err(self.explain(
-                                    life.id,
-                                    [past.to_vec(), other.get().clone()],
-                                    future,
-                                ));
-                            }
+                            self.compare(life.id, [past, other.get()], future)?;
                         }
                         Occupied(_) => {}
                     }
@@ -66,6 +70,29 @@ impl<N: Node> Nodes<N> {
             }
         }
         Ok(audit)
+    }
+
+    /// Repeats an input without a visible effect at a random moment. Neither the repetitions nor the rest of the
+    /// execution may depend on how often the node has had that input.
+    fn repeat_idle_input(&self, life: &Life<N>, idle: &Idle<N>, random: &mut Random) -> Result<(), Error> {
+        let at = random.below(life.views.len());
+        let inputs = idle.get(&(life.id, life.views[at]));
+        let Some(input) = inputs.and_then(|inputs| inputs.iter().nth(random.below(inputs.len()))) else {
+            return Ok(());
+        };
+        let repeated = vec![Event::Input(input.clone()); REPETITIONS[random.below(REPETITIONS.len())]];
+        let (past, future) = life.events.split_at(at);
+        self.compare(life.id, [past, &[past, &repeated[..1]].concat()], &repeated)?;
+        self.compare(life.id, [past, &[past, &repeated].concat()], future)
+    }
+
+    /// Returns an error if nodes with these pasts have equal views, and then behave differently.
+    fn compare(&self, id: u64, pasts: [&[EventOf<N>]; 2], future: &[EventOf<N>]) -> Result<(), Error> {
+        if self.differ(id, pasts, future) {
+            Err(self.explain(id, pasts.map(<[_]>::to_vec), future))
+        } else {
+            Ok(())
+        }
     }
 
     /// Returns the outcomes of `future` at a node with this past. There are fewer outcomes than events if it panics.
@@ -108,7 +135,11 @@ impl<N: Node> Nodes<N> {
         let pairs = was.iter().map(Some).chain([None]).zip(is.iter().map(Some).chain([None]));
         let (a, b) = pairs.into_iter().find(|(a, b)| a != b).expect("a difference");
         let list = |events: &[EventOf<N>]| {
-            let lines: Vec<_> = events.iter().map(|event| format!("\n    {}", describe(event))).collect();
+            let line = |same: &[EventOf<N>]| match same.len() {
+                1 => format!("\n    {}", describe(&same[0])),
+                count => format!("\n    {} ({count} times)", describe(&same[0])),
+            };
+            let lines: Vec<_> = events.chunk_by(PartialEq::eq).map(line).collect();
             if lines.is_empty() { "\n    nothing".to_string() } else { lines.concat() }
         };
         Error::View(format!(

@@ -1,6 +1,6 @@
 //! Random executions of a cluster of nodes.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashMap};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use super::actor::{EventOf, InputOf, MessageOf, Sent, happen, view_key};
@@ -47,8 +47,8 @@ impl Random {
     }
 }
 
-/// Inputs without an effect, each with the node's id and the hash of its view.
-pub(super) type Idle<N> = HashSet<(u64, u128, InputOf<N>)>;
+/// Inputs without a visible effect, by the node's id and the hash of its view.
+pub(super) type Idle<N> = HashMap<(u64, u128), BTreeSet<InputOf<N>>>;
 
 struct Execution<'a, N: Node> {
     cluster: &'a Nodes<N>,
@@ -153,7 +153,9 @@ impl<N: Node> Execution<'_, N> {
         let Ok((node, outcome)) = result else { return Ok(false) };
         match (&event, self.cluster.budget_of(&event)) {
             // As in the exploration, an input without an effect does not count.
-            (Event::Input(input), _) if is_ignored => drop(self.idle.insert((id, key, input.clone()))),
+            (Event::Input(input), _) if is_ignored => {
+                self.idle.entry((id, key)).or_default().insert(input.clone());
+            }
             (_, Some(budget)) => self.spent[budget] += 1,
             _ => {}
         }
@@ -165,7 +167,9 @@ impl<N: Node> Execution<'_, N> {
     /// Records the outcome of an event, or of the start.
     fn record(&mut self, place: usize, node: N, mut outcome: Outcome<N>) {
         let (id, key) = (self.lives[place].id, view_key(&outcome.0));
-        outcome.1.retain(|input| !self.idle.contains(&(id, key, input.clone())));
+        if let Some(idle) = self.idle.get(&(id, key)) {
+            outcome.1.retain(|input| !idle.contains(input));
+        }
         let (view, _, sent) = &outcome;
         let new = sent.iter().map(|(to, message)| (id, *to, message.clone()));
         self.flights.extend(new.map(|(from, to, message)| Flight { from, to, message, is_dead: false }));

@@ -20,7 +20,7 @@ const MAX_GROWTH: u64 = 4;
 const MAX_SLOWDOWN: f64 = 30.0;
 
 /// Maximum virtual memory of a search in KiB. Some mutants allocate memory without end.
-const MAX_MEMORY: u64 = 12 << 20;
+const MAX_MEMORY: u64 = 6 << 20;
 
 /// The program `check` with all mutants.
 pub struct Checker {
@@ -145,13 +145,19 @@ impl Checker {
     }
 
     fn search(&self, check: &str, world: usize, dir: &Path) -> Command {
-        let mut search = Command::new("sh");
-        search.args(["-c", &format!("ulimit -v {MAX_MEMORY}; exec \"$0\" \"$@\"")]).arg(&self.program);
+        let mut search = with_memory_limit(&self.program);
         search
             .args(["run", check, "--world", &world.to_string(), "--threads", "1", "--quiet", "--out"])
             .arg(dir);
         search
     }
+}
+
+/// Returns a command that runs `program` with at most [`MAX_MEMORY`].
+pub fn with_memory_limit(program: &Path) -> Command {
+    let mut command = Command::new("sh");
+    command.args(["-c", &format!("ulimit -v {MAX_MEMORY}; exec \"$0\" \"$@\"")]).arg(program);
+    command
 }
 
 /// Runs a program without its output, and returns its exit code. Returns `None` if a signal ended it, such as the one

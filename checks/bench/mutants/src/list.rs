@@ -153,7 +153,16 @@ fn cargo_mutants(dir: &Path) -> Result<PathBuf> {
         eprintln!("installing cargo-mutants {VERSION} in {}: takes some minutes, once", dir.display());
         let mut install = Command::new("cargo");
         install
-            .args(["install", "--quiet", "--locked", "cargo-mutants", "--version", VERSION, "--root"])
+            .args([
+                "install",
+                "--quiet",
+                "--debug",
+                "--locked",
+                "cargo-mutants",
+                "--version",
+                VERSION,
+                "--root",
+            ])
             .arg(dir);
         ensure!(install.status()?.success(), "cargo install cargo-mutants failed");
     }

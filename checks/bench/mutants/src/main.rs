@@ -6,7 +6,7 @@
 //!    difference there.
 //! 4. These worlds are explored again with each mutant, until one of them catches it (`judge.rs`). The world that will
 //!    probably do so soonest comes first (`order.rs`).
-//! 5. With `--lab`, the others run in the simulator (`lab.rs`).
+//! 5. With `--lab`, all of them also run in the simulator (`lab.rs`).
 
 mod copy;
 mod equivalent;
@@ -25,14 +25,13 @@ use std::hash::{DefaultHasher, Hasher};
 use std::path::{Path, PathBuf};
 use std::thread::available_parallelism;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use clap::Parser;
 
 use self::journal::Journal;
 use self::judge::{Checker, Finding, World};
-use self::lab::InLab;
+use self::lab::{InLab, Outcome};
 use self::list::Mutant;
-use self::table::Judged;
 
 /// Counts how many small changes of the Raft core `check` notices
 ///
@@ -54,7 +53,7 @@ struct Flags {
     /// Explore only worlds with at most this many states: a first impression in a fraction of the time
     #[arg(long, value_name = "N", default_value_t = u64::MAX, hide_default_value = true)]
     max_states: u64,
-    /// Run `lab random` with 300 seeds on the mutants that `check` misses
+    /// For comparison, also run `lab random` with 300 seeds on each mutant
     #[arg(long)]
     lab: bool,
     /// Number of mutants to test at once [default: number of cores]
@@ -105,7 +104,7 @@ fn main() -> Result<()> {
     }
 
     let results = table::results(&mutants, journal.results(), &worlds);
-    let in_lab = if flags.lab { random(&results, &dir, threads)? } else { BTreeMap::new() };
+    let in_lab = if flags.lab { random(&mutants, &dir, threads)? } else { BTreeMap::new() };
     let equivalent = drawn.iter().filter(|mutant| equivalent.contains_key(&mutant.name)).count();
     println!("\n{} of {} mutants, {equivalent} of them equivalent", drawn.len(), copied.mutants.len());
     print!("{}", table::summary(&results, &in_lab));
@@ -117,20 +116,23 @@ fn caught<'a>(findings: impl Iterator<Item = &'a Finding>) -> BTreeSet<&'a str> 
     findings.filter(|finding| finding.verdict.is_caught()).map(|finding| finding.mutant.as_str()).collect()
 }
 
-/// Runs `lab random` on the mutants that `check` missed. Returns for each of them whether it was caught.
-fn random(results: &[Judged], dir: &Path, threads: usize) -> Result<BTreeMap<String, bool>> {
+/// Runs `lab random` on these mutants. Returns the outcome for each of them, by name.
+fn random(mutants: &[&Mutant], dir: &Path, threads: usize) -> Result<BTreeMap<String, Outcome>> {
     let program = copy::build(dir, "raftlab-lab", "lab")?;
     let mut journal: Journal<InLab> = Journal::open(&dir.join("lab.jsonl"), fingerprint(&program)?)?;
-    let missed = results.iter().filter(|judged| !judged.is_caught()).map(|judged| judged.mutant);
-    let is_open = |mutant: &&Mutant| journal.results().all(|result| result.name != mutant.name);
-    let open: Vec<&Mutant> = missed.filter(is_open).collect();
+    if journal.results().next().is_none() {
+        ensure!(lab::run(&program, 0, dir)? == Outcome::Missed, "`lab random` fails with the correct core");
+    }
+    let mut open = mutants.to_vec();
+    open.retain(|mutant| journal.results().all(|result| result.name != mutant.name));
     let count = open.len();
     let work = |mutant: &Mutant| {
-        let is_caught = lab::is_caught(&program, mutant.number, dir)?;
-        Ok(InLab { name: mutant.name.clone(), is_caught })
+        Ok(InLab { name: mutant.name.clone(), outcome: lab::run(&program, mutant.number, dir)? })
     };
-    journal.add_all(threads, open, work, |done, _| println!("{done} of {count}  lab random"))?;
-    Ok(journal.results().map(|result| (result.name.clone(), result.is_caught)).collect())
+    journal.add_all(threads, open, work, |done, result| {
+        println!("{done} of {count}  lab random: {}", result.outcome.name());
+    })?;
+    Ok(journal.results().map(|result| (result.name.clone(), result.outcome)).collect())
 }
 
 /// Returns the mutants to test: those that `--name` selects, or a random sample.
@@ -146,13 +148,7 @@ fn draw<'a>(mutants: &'a [Mutant], flags: &Flags) -> Vec<&'a Mutant> {
 
 /// Explores all worlds of at most `max_states` states with the correct core, unless this build has done so. A world
 /// that was too large for an earlier build is not tried again.
-fn worlds(
-    checker: &Checker,
-    dir: &Path,
-    build: u64,
-    max_states: u64,
-    threads: usize,
-) -> Result<Vec<World>> {
+fn worlds(checker: &Checker, dir: &Path, build: u64, max_states: u64, threads: usize) -> Result<Vec<World>> {
     let mut journal: Journal<World> = Journal::open(&dir.join("worlds.jsonl"), build)?;
     let mut open = checker.worlds()?;
     open.retain(|(check, number)| {

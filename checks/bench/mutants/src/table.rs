@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use crate::judge::{Finding, Verdict, World};
+use crate::lab::Outcome;
 use crate::list::Mutant;
 
 const NOT_NOTICED: &str = "missed, although they make a difference in at least one world";
@@ -34,6 +35,14 @@ impl Judged<'_> {
         }
     }
 
+    fn outcome(&self) -> Outcome {
+        match self.finding.map(|finding| finding.verdict) {
+            Some(verdict) if verdict.is_caught() => Outcome::Caught,
+            Some(Verdict::Incomplete | Verdict::Error) => Outcome::NoVerdict,
+            _ => Outcome::Missed,
+        }
+    }
+
     /// Returns whether a check has caught it.
     pub fn is_caught(&self) -> bool {
         self.finding.is_some_and(|finding| finding.verdict.is_caught())
@@ -60,12 +69,22 @@ pub fn results<'a>(
     mutants.iter().map(judged).collect()
 }
 
-/// Returns the score, a table of what caught the mutants, and the list of those that were missed. `in_lab` says which
-/// of these `lab random` has caught.
-pub fn summary(results: &[Judged], in_lab: &BTreeMap<String, bool>) -> String {
+/// Returns the score, a table of what caught the mutants, and the list of those that were missed. `in_lab` has the
+/// outcomes of `lab random`, if it ran.
+pub fn summary(results: &[Judged], in_lab: &BTreeMap<String, Outcome>) -> String {
     let caught = results.iter().filter(|judged| judged.is_caught()).count();
     let permille = 1000 * caught / results.len().max(1);
     let mut text = format!("{caught} of {} caught: {}.{} %\n\n", results.len(), permille / 10, permille % 10);
+    if !in_lab.is_empty() {
+        text += "            check  lab random\n";
+        for outcome in [Outcome::Caught, Outcome::NoVerdict, Outcome::Missed] {
+            let check = results.iter().filter(|judged| judged.outcome() == outcome).count();
+            let lab =
+                results.iter().filter(|judged| in_lab.get(&judged.mutant.name) == Some(&outcome)).count();
+            let _ = writeln!(text, "{:<10}  {check:>5}  {lab:>10}", outcome.name());
+        }
+        text += "\n";
+    }
 
     let mut reasons: BTreeMap<(Reverse<Verdict>, &str), Vec<f64>> = BTreeMap::new();
     for judged in results.iter().filter(|judged| judged.is_caught()) {
@@ -96,7 +115,10 @@ pub fn summary(results: &[Judged], in_lab: &BTreeMap<String, bool>) -> String {
 }
 
 /// Returns the place of a mutant and what is known about it, then its name on a line of its own.
-fn missed_mutant(Judged { mutant, finding, open, .. }: &Judged, in_lab: &BTreeMap<String, bool>) -> String {
+fn missed_mutant(
+    Judged { mutant, finding, open, .. }: &Judged,
+    in_lab: &BTreeMap<String, Outcome>,
+) -> String {
     let Mutant { name, file, line, .. } = mutant;
     let mut text = format!("  impl/core/src/{file}:{line}");
     if let Some(Finding { what, world, .. }) = finding.filter(|finding| !finding.what.is_empty()) {
@@ -105,8 +127,8 @@ fn missed_mutant(Judged { mutant, finding, open, .. }: &Judged, in_lab: &BTreeMa
     if *open > 0 {
         let _ = write!(text, " · worlds not explored yet: {open}");
     }
-    if let Some(is_caught) = in_lab.get(name) {
-        let _ = write!(text, " · {} by `lab random`", if *is_caught { "caught" } else { "missed" });
+    if let Some(outcome) = in_lab.get(name) {
+        let _ = write!(text, " · `lab random`: {}", outcome.name());
     }
     text + &format!("\n    {name}\n")
 }

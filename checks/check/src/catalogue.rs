@@ -114,11 +114,11 @@ pub const CHECKS: &[Check] = &[
                 &[SECOND_LEADER, COMMAND_COMMITTED, FOLLOWER_COMMITTED, ENTRY_TRUNCATED, NEXT_INDEX_DECREMENTED,
                   OLDER_TERM_COMMITTED]),
             world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · entries per message <= 2",
-                &[SECOND_LEADER, COMMAND_COMMITTED, FOLLOWER_COMMITTED, ENTRY_TRUNCATED, TWO_ENTRIES_SENT]),
+                &[SECOND_LEADER, COMMAND_COMMITTED, FOLLOWER_COMMITTED, ENTRY_TRUNCATED, TWO_ENTRIES_MISSING]),
             world("3 servers · terms <= 2 · heartbeats <= 1",
                 &[SECOND_LEADER, FOLLOWER_COMMITTED, ENTRY_TRUNCATED, NEXT_INDEX_DECREMENTED, OLDER_TERM_COMMITTED]),
             world("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 1 · retries <= 1 · entries per message <= 2 · bag network",
-                &[COMMAND_COMMITTED, FOLLOWER_COMMITTED, TWO_ENTRIES_SENT]),
+                &[COMMAND_COMMITTED, FOLLOWER_COMMITTED, TWO_ENTRIES_MISSING]),
             world("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 1 · retries <= 1 · ordered network",
                 &[COMMAND_COMMITTED, FOLLOWER_COMMITTED]),
             world("3 servers · terms <= 2 · proposals <= 2",
@@ -126,9 +126,9 @@ pub const CHECKS: &[Check] = &[
                   OLDER_TERM_COMMITTED]),
             world("3 servers · terms <= 2 · proposals <= 2 · entries per message <= 2",
                 &[TWO_COMMANDS_COMMITTED, FOLLOWER_COMMITTED, ENTRY_TRUNCATED, NEXT_INDEX_DECREMENTED,
-                  TWO_ENTRIES_SENT]),
+                  TWO_ENTRIES_MISSING]),
             world("3 servers · terms <= 2 · proposals <= 1 · heartbeats <= 1 · entries per message <= 2",
-                &[COMMAND_COMMITTED, FOLLOWER_COMMITTED, ENTRY_TRUNCATED, NEXT_INDEX_DECREMENTED, TWO_ENTRIES_SENT]),
+                &[COMMAND_COMMITTED, FOLLOWER_COMMITTED, ENTRY_TRUNCATED, NEXT_INDEX_DECREMENTED, TWO_ENTRIES_MISSING]),
             world("3 servers · terms <= 1 · proposals <= 1 · unreduced",
                 &[COMMAND_COMMITTED, FOLLOWER_COMMITTED]),
             world("2 servers · terms <= 3 · unreduced",
@@ -331,6 +331,10 @@ pub const CHECKS: &[Check] = &[
             live_world("3 servers · 2 initial voters · terms <= 1 · timeouts <= 1 · changes <= 2 · disregard-votes",
                 &[LEARNER_PROMOTED, VOTER_LEFT, TWO_CHANGES_COMMITTED],
                 &[LEADER_EMERGES, READS_ANSWERED]),
+            world("3 servers · terms <= 1 · timeouts <= 1 · changes <= 1 · unreduced",
+                &[VOTER_LEFT, CHANGE_COMMITTED]),
+            world("2 servers · terms <= 2 · timeouts <= 1 · heartbeats <= 1 · transfers <= 1 · changes <= 1 · reads <= 1 · lease reads (promise 3, drift 2)",
+                &[VOTER_LEFT, READ_WITHOUT_ROUND, LEASE_GIVEN_UP, SECOND_LEADER]),
         ],
         deep: &[
             world("4 servers · 3 initial voters · terms <= 2 · timeouts <= 2 · changes <= 2",
@@ -498,7 +502,7 @@ pub const CHECKS: &[Check] = &[
                 &[LEADER_EMERGES, MAJORITY_SUFFICES]),
             live_world("3 servers · terms <= 2 · timeouts <= 2 · disregard-votes",
                 &[SECOND_LEADER, LEADER_CONTACT_LOST],
-                &[LEADER_EMERGES, MAJORITY_SUFFICES, DEAF_SERVER_CANNOT_DEPOSE, COMMANDS_NEED_NO_TIMEOUT]),
+                &[LEADER_EMERGES, MAJORITY_SUFFICES, DEAF_SERVER_CANNOT_DEPOSE, LOST_ENTRIES_RESENT]),
         ],
         deep: &[
             live_world("3 servers · terms <= 3 · timeouts <= 3 · proposals <= 1",
@@ -598,7 +602,7 @@ const ENTRY_TRUNCATED: &str = "an entry was truncated";
 const NEXT_INDEX_DECREMENTED: &str = "a leader decremented nextIndex";
 const OLDER_TERM_COMMITTED: &str = "an entry from an earlier term was committed";
 const OLDER_TERM_NOT_COMMITTED: &str = "an entry from an earlier term was on a majority, but not committed";
-const TWO_ENTRIES_SENT: &str = "a message carried two entries";
+const TWO_ENTRIES_MISSING: &str = "a follower lacked two entries";
 const LEADER_CRASHED: &str = "a leader crashed";
 const LEADER_REELECTED: &str = "a server led in two terms";
 const UNSYNCED_WRITES_LOST: &str = "a crash lost unsynced writes";
@@ -663,7 +667,7 @@ const DEAF_SERVER_CANNOT_DEPOSE: &str = "a server that receives nothing cannot d
 const CUT_LINK_CANNOT_DEPOSE: &str = "one cut link cannot depose the leader";
 const STALLED_DISK_REPLACED: &str = "a leader with a stalled disk is replaced";
 const ONE_LINK_LEADER_REPLACED: &str = "a leader with one working link is replaced";
-const COMMANDS_NEED_NO_TIMEOUT: &str = "commands need no timeout";
+const LOST_ENTRIES_RESENT: &str = "lost entries are sent again";
 const TRANSFER_SUCCEEDS: &str = "a leadership transfer succeeds";
 const READS_ANSWERED: &str = "reads are answered";
 const LEASE_ANSWERS_READS: &str = "a lease answers reads";

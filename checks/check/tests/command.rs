@@ -335,7 +335,7 @@ fn mistyped_names_get_suggestions() {
         assert_eq!(exit(&output), 2, "{args:?}");
         assert!(stderr(&output).contains(near), "{args:?}: {}", stderr(&output));
     }
-    let unreachable = check("typos", &["weaken", "stale-ack-counted"]);
+    let unreachable = check("typos", &["weaken", "match-not-reset-on-election"]);
     assert_eq!(exit(&unreachable), 2);
     assert!(stderr(&unreachable).contains("five servers"), "{}", stderr(&unreachable));
 }

@@ -140,8 +140,6 @@ fn every_rule_of_the_core_has_an_entry_or_a_reason() {
     }
 }
 
-/// A property that nothing can violate would be useless. Those listed here are violated on the way to another
-/// violation, and the tests of the model violate each of them separately.
 #[test]
 fn every_rule_of_the_core_is_upheld_by_a_line_of_it() {
     for rule in Rule::ALL {
@@ -155,6 +153,8 @@ fn every_rule_of_the_core_is_upheld_by_a_line_of_it() {
     assert_eq!(code.text, "if quorum_index > self.commit && guard!(self, CommitOwnTerm, is_current_term) {");
 }
 
+/// A property that nothing can violate would be useless. Those listed here are violated on the way to another
+/// violation, and the tests of the model violate each of them separately.
 #[test]
 fn every_property_is_violated_by_some_trace() {
     let all: String =
@@ -167,10 +167,9 @@ fn every_property_is_violated_by_some_trace() {
         "configurations overlap",
         "one change in flight",
         "persistent state is on disk",
-        "acknowledgements are current",
         "replies are true",
         "growth is bounded",
-        "commands need no timeout",
+        "lost entries are sent again",
         "the latest configuration is in use",
     ];
     for property in Property::all() {

@@ -11,7 +11,8 @@ use raftlab_check::verdict::exit;
 use raftlab_lab::bridge::{BridgedTrace, Irreproducible, Outcome, Replays, StepReason, Violation, bridge};
 
 /// Traces that real nodes cannot replay, and the reasons.
-const IRREPRODUCIBLE: [(&str, Irreproducible); 11] = [
+const IRREPRODUCIBLE: [(&str, Irreproducible); 12] = [
+    ("acks-of-this-term", Irreproducible::Unrecorded),
     ("answer-after-apply", Irreproducible::InsideNode),
     ("applied-is-not-committed", Irreproducible::InsideStateMachine),
     ("applied-when-executed", Irreproducible::InsideStateMachine),

@@ -33,8 +33,8 @@ use crate::durable::Write;
 use crate::effects::Effects;
 use crate::leader::LeaseState;
 use crate::raft::{Raft, Role};
-use crate::rule;
 use crate::types::{Span, Time};
+use crate::{guard, rule};
 
 /// Methods of a leader.
 impl Raft {
@@ -62,7 +62,10 @@ impl Raft {
     ///
     /// After two changes, a majority need not contain any server that promised before the first.
     pub(crate) fn reset_lease(&mut self) {
-        if let Some(reads) = self.reads_mut().filter(|reads| reads.lease != LeaseState::GivenUp) {
+        let may_renew = self.reads().is_some_and(|reads| reads.lease != LeaseState::GivenUp);
+        if guard!(self, NoLeaseAfterTransfer, may_renew)
+            && let Some(reads) = self.reads_mut()
+        {
             reads.lease = LeaseState::None;
         }
     }

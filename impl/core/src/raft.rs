@@ -216,11 +216,12 @@ impl Raft {
     /// Counts this server's own vote, or its own copy of an entry, now that it is on disk.
     fn persisted(&mut self, persisted: Persisted, effects: &mut Effects) {
         let id = self.id();
+        let synced = rule!(self, CountFinishedWrites, persisted.log);
         match &mut self.role {
             Role::Candidate { .. } if persisted.vote == Some(self.term) => self.count_vote(id, effects),
             Role::Leader { own_match, .. } => {
                 // An entry from an earlier term may have been replaced since it was written.
-                if let Some(last) = persisted.log.filter(|last| last.term == self.term) {
+                if let Some(last) = synced.filter(|last| last.term == self.term) {
                     *own_match = last.index.max(*own_match);
                     self.advance_commit(effects);
                 }

@@ -73,6 +73,7 @@ macro_rules! disabled {
         $raft.all_entries_if_log_differs($prev, $entries)
     };
     (MajorityCommits, $raft:ident, $value:expr) => { $raft.log.last().index };
+    (CountFinishedWrites, $raft:ident, $value:expr) => { $value.map(|_| $raft.log.last()) };
     (CommitPassesOlderTerms, $raft:ident, $value:expr) => { $raft.unless_older_term_is_next($value) };
     (CommitWithinMatch, $raft:ident, $value:expr) => { $raft.log.last().index };
 

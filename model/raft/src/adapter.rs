@@ -391,6 +391,10 @@ impl Step<'_> {
             self.server.clock.sampled = self.server.clock.now;
         }
         self.start_write();
+        // Real hosts know the state of the disk only from the queue.
+        let Server { queue, writing, .. } = &self.server;
+        let is_busy = queue.is_writing() || queue.waiting().is_some();
+        assert_eq!(is_busy, writing.is_some(), "the disk queue is wrong about whether the disk is busy");
         // Recording this once per event is enough: no single event both elects a leader and deposes it.
         self.server.note_leadership();
     }
@@ -544,8 +548,7 @@ impl Step<'_> {
         let committed = self.server.raft.commit();
         let config = Arc::clone(&self.actor.restart_config);
         let (raft, effects) = Raft::recover(config, self.server.disk.clone());
-        let (reads, progress) = (Vec::new(), None);
-        let step = CoreStep { timers: &[], reads, progress, input: None, raft: &raft, effects: &effects };
+        let step = CoreStep { before: None, input: None, raft: &raft, effects: &effects };
         self.broken = property::broken_interface(self.actor.focus, &step);
         self.server.raft = raft;
         (self.server.writing, self.server.queue) = (None, DiskQueue::default());
@@ -635,11 +638,9 @@ impl Step<'_> {
         let samples_early = self.actor.bug() == Some(HostBug::NowSampledBeforeReceive);
         let now = Time(u64::from(if samples_early { sampled } else { now }));
         let raft = &mut self.server.raft;
-        let (timers, reads) = (raft.timers(), property::unanswered(raft));
-        let progress = property::sender_progress(raft, &input);
-        let given = input.clone();
+        let (before, given) = (raft.clone(), input.clone());
         let effects = raft.step(now, input);
-        let step = CoreStep { timers, reads, progress, input: Some(&given), raft, effects: &effects };
+        let step = CoreStep { before: Some(&before), input: Some(&given), raft, effects: &effects };
         let broken = property::broken_interface(self.actor.focus, &step);
         self.broken = self.broken.take().or(broken);
         self.carry_out_effects(effects);

@@ -12,7 +12,7 @@ mod sessions;
 use std::any::Any;
 
 pub use self::interface::CoreStep;
-pub(crate) use self::interface::{broken_interface, sender_progress, unanswered};
+pub(crate) use self::interface::{broken_interface, unanswered};
 pub use self::liveness::{LIVENESS, Phase, Schedule};
 use crate::server::{Observed, Server, StepViolation};
 
@@ -169,7 +169,7 @@ pub const PROPERTIES: &[Property] = &[
     Property {
         name: "replies are true",
         section: "§5.3, Figure 2",
-        statement: "a follower accepts entries if its log then has them, rejects them if they do not fit, and ignores impossible ones",
+        statement: "a server answers requests, acknowledges only entries that it has, keeps its promises, and ignores impossible messages",
         check: Check::Core(interface::replies_are_true),
     },
     Property {

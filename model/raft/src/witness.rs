@@ -65,7 +65,7 @@ pub const WITNESSES: &[Witness] = &[
         name: "an entry from an earlier term was on a majority, but not committed",
         seen: Seen::All(older_term_waits),
     },
-    Witness { name: "a message carried two entries", seen: Seen::Step(|was, is| grew(was, is) > 1) },
+    Witness { name: "a follower lacked two entries", seen: Seen::One(follower_lacks_two) },
     Witness {
         name: "a leader crashed",
         seen: Seen::Step(|was, is| was.raft.is_leader() && restarted(was, is)),
@@ -242,7 +242,7 @@ pub const WITNESSES: &[Witness] = &[
     Witness {
         name: "a leader gave up its lease early",
         seen: Seen::Step(|was, is| {
-            holds_lease(was) && !holds_lease(is) && is.raft.is_leader() && is.clock == was.clock
+            holds_lease(was) && !holds_lease(is) && is.raft.term() == was.raft.term() && is.clock == was.clock
         }),
     },
     Witness {
@@ -434,6 +434,13 @@ fn truncated(was: &Server, is: &Server) -> bool {
 
 fn grew(was: &Server, is: &Server) -> u64 {
     is.raft.log().last().index.0.saturating_sub(was.raft.log().last().index.0)
+}
+
+/// Returns whether a leader could send two entries in one message. A correct leader may also send them one by one.
+fn follower_lacks_two(server: &Server) -> bool {
+    let raft = &server.raft;
+    let mut followers = raft.peers().filter_map(|peer| raft.progress(peer));
+    followers.any(|progress| progress.match_index.next() < raft.log().last().index)
 }
 
 fn backed_off(was: &Server, is: &Server) -> bool {

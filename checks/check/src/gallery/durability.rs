@@ -1,5 +1,6 @@
 //! Durability: what a server must have on disk before it acts.
 
+use raftlab_core::Rule;
 use raftlab_model::HostBug;
 
 use super::Counterexample;
@@ -35,6 +36,14 @@ pub(super) const EXHIBITS: &[Counterexample] = &[
             ("goraft#150", "https://github.com/goraft/raft/issues/150"),
         ],
         ..Counterexample::host_bug(HostBug::LeaderCountsUnsynced)
+    },
+    Counterexample {
+        bug: "finished-write-counts-for-whole-log",
+        title: "A leader's disk finishes one write, and the leader commits a later entry that still waits for the disk.",
+        property: "committed on a quorum",
+        bounds: "3 servers · terms <= 1 · timeouts <= 1 · proposals <= 1 · buffered disk",
+        seen_in: &[("d-engine#329", "https://github.com/deventlab/d-engine/issues/329")],
+        ..Counterexample::rule(Rule::CountFinishedWrites)
     },
     Counterexample {
         name: "single-voter-syncs-first",

@@ -168,7 +168,7 @@ pub(super) const EXHIBITS: &[Counterexample] = &[
         bug: "lease-forgotten-on-restart",
         title: "A restarted server has forgotten its promise, and votes during the lease.",
         property: STALE,
-        bounds: "3 servers · terms <= 2 · timeouts <= 2 · heartbeats <= 1 · crashes <= 1 · reads <= 1 · clock ticks <= 3 · skew <= 1 · lease reads (promise 3, drift 2)",
+        bounds: "3 servers · terms <= 2 · timeouts <= 2 · crashes <= 1 · reads <= 1 · clock ticks <= 3 · skew <= 1 · lease reads (promise 3, drift 2)",
         seen_in: &[("tikv#15035", "https://github.com/tikv/tikv/issues/15035")],
         ..Counterexample::rule(Rule::PromiseOutlivesRestart)
     },
@@ -194,6 +194,14 @@ pub(super) const EXHIBITS: &[Counterexample] = &[
             ("etcd#12704", "https://github.com/etcd-io/etcd/issues/12704"),
         ],
         ..Counterexample::rule(Rule::TransferEndsLease)
+    },
+    Counterexample {
+        bug: "lease-renewed-after-transfer",
+        title: "A leader abandons a transfer, changes the members, and takes a new lease. Then its successor is elected after all.",
+        property: STALE,
+        bounds: "2 servers · terms <= 2 · timeouts <= 1 · heartbeats <= 1 · transfers <= 1 · changes <= 1 · reads <= 1 · lease reads (promise 3, drift 2)",
+        seen_in: &[("raft-rs#234", "https://github.com/tikv/raft-rs/issues/234")],
+        ..Counterexample::rule(Rule::NoLeaseAfterTransfer)
     },
     Counterexample {
         name: "now-after-receive",

@@ -75,6 +75,15 @@ pub(super) const EXHIBITS: &[Counterexample] = &[
         ..Counterexample::rule(Rule::MatchNeverFalls)
     },
     Counterexample {
+        bug: "stale-ack-counted",
+        title: "A server leads for the second time, and counts an acknowledgement from its first term.",
+        next: "With five servers, the follower can have replaced that entry since, and a committed entry can be lost.",
+        property: "acknowledgements are current",
+        bounds: "2 servers · terms <= 3 · unreduced",
+        seen_in: &[("copycat#29", "https://github.com/atomix/copycat/issues/29")],
+        ..Counterexample::rule(Rule::AcksOfThisTerm)
+    },
+    Counterexample {
         bug: "next-below-match",
         title: "A delayed rejection sets nextIndex back to an entry that the follower has acknowledged.",
         property: "nextIndex above matchIndex",

@@ -16,16 +16,9 @@ const fn row(bug: &'static str, reason: &'static str) -> Unreachable {
 /// All known bugs that are not in the gallery.
 pub const UNREACHABLE: &[Unreachable] = &[
     row(
-        "stale-ack-counted",
-        "The core has this rule (`acks-of-this-term`). Without it, the property `acknowledgements are current` is violated at once, \
-         but losing an entry takes a world that is too large to explore. With three servers, one acknowledgement is already a \
-         majority, so an acknowledged entry is replaced only as in Figure 8. That takes four terms, and the old acknowledgement \
-         counts in a fifth one. With five servers, it takes three terms.",
-    ),
-    row(
         "match-not-reset-on-election",
-        "matchIndex is part of the leader role and is dropped with it, so there is no guard to disable. It would need the same \
-         large world as `stale-ack-counted`.",
+        "matchIndex is part of the leader role and is dropped with it, so there is no guard to disable. Losing an entry would \
+         take five servers and three terms, a world that is too large to explore.",
     ),
     row(
         "applied-beyond-commit-on-restart",
@@ -66,8 +59,8 @@ pub const UNREACHABLE: &[Unreachable] = &[
     ),
     row(
         "snapshot-reply-term-unchecked",
-        "A follower that has the whole snapshot sends a normal acknowledgement. This is the guard of `stale-ack-counted`, and needs \
-         the same large world. A reply to part of a snapshot only selects the next chunk.",
+        "A follower that has the whole snapshot sends a normal acknowledgement. This is the guard of `stale-ack-counted`. \
+         A reply to part of a snapshot only selects the next chunk.",
     ),
     row(
         "chained-partition",

@@ -5,8 +5,8 @@ use std::convert::Infallible;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use raftlab_core::{
-    Answer, AppendResult, Body, Change, Effects, Entry, Index, Input, LogId, Membership, Message, NodeId,
-    Payload, Progress, Raft, ReadAt, ReadId, Refusal, Role, Round, Span, Standing, Term, Time, Timer, Voters,
+    Answer, AppendResult, Body, Change, Effects, Entry, Index, Input, LeaseState, LogId, Membership, Message,
+    NodeId, Payload, Raft, ReadAt, ReadId, Refusal, Role, Round, Span, Standing, Term, Time, Timer, Voters,
 };
 
 use super::membership::members_below;
@@ -16,12 +16,8 @@ use crate::server::{Observed, StepViolation};
 /// One step of the core, as its host sees it.
 #[derive(Debug)]
 pub struct CoreStep<'a> {
-    /// Timers that ran before the step. Empty at the start of a process.
-    pub timers: &'static [Timer],
-    /// Unanswered reads before the step.
-    pub reads: Vec<ReadId>,
-    /// What the leader knew about the sender of the message before the step. `None` for other inputs and servers.
-    pub progress: Option<Progress>,
+    /// Core before the step, or `None` at the start of a process.
+    pub before: Option<&'a Raft>,
     /// Input, or `None` at the start of a process.
     pub input: Option<&'a Input>,
     /// Core after the step.
@@ -39,12 +35,6 @@ pub(crate) fn broken_interface(focus: Option<&'static Property>, step: &CoreStep
         }
         judge(step).err().map(|why| StepViolation { property: property.name, why })
     })
-}
-
-/// Returns what a leader knows about the sender of a message.
-pub(crate) fn sender_progress(raft: &Raft, input: &Input) -> Option<Progress> {
-    let Input::Receive { from, .. } = input else { return None };
-    raft.progress(*from)
 }
 
 /// Returns the reads that a core has accepted and not answered yet.
@@ -65,7 +55,8 @@ pub fn timers_are_started(step: &CoreStep) -> Verdict {
         return Err(format!("{} waits for a leader without a reason", step.raft));
     }
     let still_runs = |timer: &Timer| {
-        step.timers.contains(timer) && !matches!(step.input, Some(Input::Timeout(fired)) if fired == timer)
+        step.before.is_some_and(|before| before.timers().contains(timer))
+            && !matches!(step.input, Some(Input::Timeout(fired)) if fired == timer)
     };
     let is_started = |timer: &&Timer| still_runs(timer) || step.effects.restart.contains(timer);
     let forgotten = step.raft.timers().iter().find(|timer| !is_started(timer));
@@ -78,9 +69,9 @@ pub fn timers_are_started(step: &CoreStep) -> Verdict {
 /// something new, and that any other reply makes the leader send nothing again. An older reply may be about entries
 /// that the follower has replaced since. If duplicates caused new messages, a network that duplicates could be flooded.
 pub fn acknowledgements_are_current(step: &CoreStep) -> Verdict {
-    let (raft, Some(before)) = (step.raft, step.progress) else { return Ok(()) };
-    let Some(input @ Input::Receive { from, message }) = step.input else { return Ok(()) };
-    let Some(now) = sender_progress(raft, input) else { return Ok(()) };
+    let (raft, Some(Input::Receive { from, message })) = (step.raft, step.input) else { return Ok(()) };
+    let before = step.before.and_then(|before| before.progress(*from));
+    let (Some(before), Some(now)) = (before, raft.progress(*from)) else { return Ok(()) };
     let is_current = message.term == raft.term();
     let acknowledged = match message.body {
         Body::AppendReply { answer: AppendResult::Accepted { matched }, .. } if is_current => matched,
@@ -120,9 +111,85 @@ fn released(effects: &Effects) -> Vec<(NodeId, Message)> {
     outbox.messages
 }
 
-/// Checks that a server replies truly to leaders, and ignores what no correct leader can send.
+/// Checks that a server replies truly to leaders and candidates, and ignores what no correct leader can send.
 pub fn replies_are_true(step: &CoreStep) -> Verdict {
-    replies_truly(step).and_then(|()| ignores_impossible(step.raft))
+    replies_truly(step)?;
+    replies_to_requests(step)?;
+    keeps_promises(step)?;
+    ignores_impossible(step.raft)
+}
+
+/// Checks that a request from an earlier term gets a reply with the current term (§5.1), and that neither such a request
+/// nor a pre-vote changes the server. A vote request is ignored only to protect a leader (dissertation 4.2.3).
+fn replies_to_requests(step: &CoreStep) -> Verdict {
+    let (Some(before), Some(Input::Receive { from, message })) = (step.before, step.input) else {
+        return Ok(());
+    };
+    let has_replied = released(step.effects).iter().any(|(to, _)| to == from);
+    let is_unchanged = step.raft == before;
+    let features = before.config().features();
+    let protects_leader = match before.role() {
+        Role::Leader { .. } => features.disregard_votes || features.lease().is_some(),
+        Role::Follower { in_contact: true, .. } => {
+            features.disregard_votes || features.lease().is_some() || before.promise() > Span(0)
+        }
+        _ => false,
+    };
+    let (must_reply, may_change) = match &message.body {
+        body if is_request(body) && message.term < before.term() => (true, false),
+        Body::PreVote { .. } => (true, false),
+        Body::RequestVote { transfer: false, .. } if protects_leader => (false, false),
+        Body::RequestVote { .. } => (true, true),
+        _ => (false, true),
+    };
+    if must_reply && !has_replied {
+        return Err(format!("{before} does not answer {message}"));
+    }
+    if may_change || is_unchanged {
+        Ok(())
+    } else {
+        Err(format!("{message} changes {before} to {}", step.raft))
+    }
+}
+
+/// Checks the promises behind leases. A follower waits for as long as its reply promises, and stores that time. A leader
+/// does not rely on promises that were made under another configuration, or before a leadership transfer.
+fn keeps_promises(step: &CoreStep) -> Verdict {
+    let (raft, Some(before)) = (step.raft, step.before) else { return Ok(()) };
+    let waits = step.effects.restart.contains(&Timer::LeaderContact);
+    for (_, reply) in released(step.effects) {
+        let Body::AppendReply { promise, .. } = reply.body else { continue };
+        if promise > Span(0) && (!waits || raft.promise() < promise) {
+            return Err(format!("{raft} sends {reply}, but will not wait that long"));
+        }
+    }
+    let own = raft.config().lease().map_or(Span(0), |lease| lease.promise);
+    let was_waiting = before.timers().contains(&Timer::LeaderContact);
+    if was_waiting && waits && raft.promise() > own {
+        return Err(format!("{raft} renews a promise from before its restart, which then never ends"));
+    }
+    let (Some(was), Some(is)) = (before.reads(), raft.reads()) else { return Ok(()) };
+    if was.lease == LeaseState::GivenUp && is.lease != LeaseState::GivenUp {
+        return Err(format!("{raft} had given up its lease for a transfer, and can take a new one"));
+    }
+    // A round that was open can end in this step, with a majority of the new voters.
+    let has_new_voters = before.membership().voters() != raft.membership().voters();
+    if has_new_voters && was.open.is_none() && matches!(is.lease, LeaseState::Until(_)) {
+        return Err(format!("{raft} keeps a lease that the voters of {} promised", before.membership()));
+    }
+    Ok(())
+}
+
+/// Returns whether a message is a request. Does not ask the core, whose answer may be wrong.
+fn is_request(body: &Body) -> bool {
+    matches!(
+        body,
+        Body::RequestVote { .. }
+            | Body::PreVote { .. }
+            | Body::AppendEntries { .. }
+            | Body::InstallSnapshot { .. }
+            | Body::TimeoutNow
+    )
 }
 
 /// Checks that a server accepts what a leader sends only if its log then agrees with it, and rejects it only if its log
@@ -137,14 +204,6 @@ fn replies_truly(step: &CoreStep) -> Verdict {
         Body::InstallSnapshot { last, .. } => vec![*last],
         _ => Vec::new(),
     };
-    let is_request = matches!(
-        message.body,
-        Body::RequestVote { .. }
-            | Body::PreVote { .. }
-            | Body::AppendEntries { .. }
-            | Body::InstallSnapshot { .. }
-            | Body::TimeoutNow
-    );
     let log = step.raft.log();
     let known: Vec<LogId> =
         [LogId::ZERO, log.base()].into_iter().chain(log.entries().iter().map(|entry| entry.id)).collect();
@@ -161,7 +220,7 @@ fn replies_truly(step: &CoreStep) -> Verdict {
             Body::AppendReply { answer: AppendResult::Rejected { hint, .. }, .. } => {
                 !has(&prev) && known.iter().rfind(may_match) == Some(&hint)
             }
-            Body::NewerTerm => is_request,
+            Body::NewerTerm => is_request(&message.body),
             _ => true,
         };
         if !is_true {
@@ -241,7 +300,16 @@ fn impossible(raft: &Raft) -> Vec<Body> {
 
 /// Checks that every request gets a true answer at once, and that every accepted read is later answered or refused.
 pub fn requests_are_answered(step: &CoreStep) -> Verdict {
-    answers_truly(step).and_then(|()| keeps_reads(step))
+    answers_truly(step)?;
+    keeps_reads(step)?;
+    compacts_only_committed(step.raft)
+}
+
+/// Checks that the host can compact neither an uncommitted entry, nor one that is compacted already.
+fn compacts_only_committed(raft: &Raft) -> Verdict {
+    let wrong =
+        [raft.log().base().index, raft.commit().next()].into_iter().find(|index| raft.can_compact(*index));
+    wrong.map_or(Ok(()), |index| Err(format!("{raft} would compact its log up to index {index}")))
 }
 
 fn answers_truly(step: &CoreStep) -> Verdict {
@@ -259,7 +327,9 @@ fn answers_truly(step: &CoreStep) -> Verdict {
             Role::PreCandidate { .. } | Role::Candidate { .. } => leader.is_none(),
         },
         (_, Some(Answer::Transferring { to })) => {
-            raft.timers().contains(&Timer::Transfer) && is_other_voter(raft, to)
+            // A leader may step down as soon as it has told its successor.
+            let has_told = released(step.effects).iter().any(|(_, sent)| sent.body == Body::TimeoutNow);
+            (has_told || raft.timers().contains(&Timer::Transfer)) && is_other_voter(raft, to)
         }
         (Input::Propose(command), Some(Answer::Proposed(id))) => {
             raft.log().contains(id)
@@ -330,7 +400,7 @@ fn is_true_refusal(raft: &Raft, refusal: Refusal) -> bool {
 
 /// Checks that every accepted read is still open, or is now either answered or refused.
 fn keeps_reads(step: &CoreStep) -> Verdict {
-    let mut before = step.reads.clone();
+    let mut before = step.before.map(unanswered).unwrap_or_default();
     if let (Some(Input::Read(id)), Some(Answer::Reading)) = (step.input, step.effects.answer) {
         before.push(*id);
     }

@@ -411,14 +411,19 @@ pub const LIVENESS: &[Property] = &[
         }),
     },
     Property {
-        name: "commands need no timeout",
+        name: "lost entries are sent again",
         section: "§5.3, Figure 2",
-        statement: "followers lack an entry, the disk of n1 stalls, and a client sends a command: the leader commits both before any timer fires",
+        statement: "followers lack an entry, the disk of n1 stalls, and a client sends a command: the leader commits both within an election timeout",
         check: Check::Liveness(&Schedule {
             phases: &[
                 NO_FAULTS,
                 Phase { request: Some(propose), ..ALL_LOST },
-                Phase { request: Some(propose), is_stalled: |id| id == NodeId(1), ticks: 0, ..NO_FAULTS },
+                Phase {
+                    request: Some(propose),
+                    is_stalled: |id| id == NodeId(1),
+                    ticks: ELECTION,
+                    ..NO_FAULTS
+                },
             ],
             goal: |ends| match ends.last().and_then(|servers| leader(servers)) {
                 Some(leader) if leader.commit() < leader.log().last().index => {

@@ -87,7 +87,11 @@ fn the_first_violation_is_the_one_named_in_the_trace() {
         let trace: Trace = read(&bridged.rule).parse().expect("a trace");
         let violates = trace.fact("violates").expect("a fact");
         let first = off.broken.first().expect("a violation");
-        match violates.split_once("(violated first: ") {
+        // Only the model checks this property.
+        match violates
+            .split_once("(violated first: ")
+            .filter(|(_, name)| !name.starts_with("replies are true"))
+        {
             Some((_, expected)) => {
                 assert_eq!(expected, format!("{}, step {})", first.property, first.step), "{}", bridged.rule);
             }
@@ -226,7 +230,7 @@ fn all_traces_are_printed_in_one_table() {
     assert_eq!(code, exit::OK);
     assert!(table.contains("Election Safety violated at step"), "{table}");
     assert!(table.contains("not replayed: the bug is in the model's state machine"), "{table}");
-    let verdict = "VERIFIED  real servers replayed 85 of 96 traces: 85 violate the same property, and none with the rule \
+    let verdict = "VERIFIED  real servers replayed 87 of 99 traces: 87 violate the same property, and none with the rule \
                    enabled";
     assert!(table.contains(verdict), "{table}");
 }

@@ -14,7 +14,7 @@ pub enum Irreproducible {
     InsideCore,
     /// The bug is between the core and the state machine, where nothing can interfere with a real node.
     InsideNode,
-    /// The bug is in what the core tells its host, such as which timers to start. Real nodes do not record that.
+    /// The property compares an input of the core with its effects, such as the timers to start. Only the model does.
     Unrecorded,
     /// The bug is in the state machine, and real nodes have another one than the model.
     InsideStateMachine,
@@ -32,7 +32,7 @@ impl fmt::Display for Irreproducible {
             }
             Irreproducible::InsideNode => "the bug is between core and state machine, inside a real node",
             Irreproducible::Unrecorded => {
-                "the bug is in what the core tells its host, which real nodes do not record"
+                "the property is about single steps of the core, and is checked only in the model"
             }
             Irreproducible::InsideStateMachine => {
                 "the bug is in the model's state machine, and real nodes have their own"
@@ -47,7 +47,9 @@ impl fmt::Display for Irreproducible {
 pub fn irreproducible(way: Option<Weakening>) -> Option<Irreproducible> {
     let Some(way) = way else { return Some(Irreproducible::NothingIsOff) };
     let bug = match way {
-        Weakening::Rule(Rule::DeposedLeaderStartsTimer | Rule::DeposedLeaderRefusesReads) => {
+        Weakening::Rule(
+            Rule::DeposedLeaderStartsTimer | Rule::DeposedLeaderRefusesReads | Rule::AcksOfThisTerm,
+        ) => {
             return Some(Irreproducible::Unrecorded);
         }
         Weakening::Rule(_) => return None,

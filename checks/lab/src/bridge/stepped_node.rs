@@ -253,10 +253,11 @@ impl SteppedNode {
         // Only whether there is a batch matters to the properties.
         let is_synced = self.writing().is_empty() && self.unsynced.is_empty();
         self.view.writing = (!is_synced).then(raftlab_core::Effects::default);
+        // A single voter is elected and commits in one step.
+        self.view.note_leadership();
         if self.bounds.max_config_changes > 0 {
             self.view.note_commit(before, &self.bounds.voters());
         }
-        self.view.note_leadership();
         if let Some(Time(due)) = host.node.due(Timer::LeaderContact).filter(|_| self.bounds.lease().is_some())
         {
             self.view.clock.due = u32::try_from(due).unwrap_or(u32::MAX);

@@ -218,6 +218,12 @@ pub fn fit(text: &str) -> String {
     text.split('\n').map(fit_line).collect::<Vec<_>>().join("\n")
 }
 
+/// Prints an error on stderr. In a pipe, it stays on one line.
+pub fn print_error(message: &str) {
+    let text = format!("error: {message}");
+    eprintln!("{}", if known_width().is_some() { fit(&text) } else { text });
+}
+
 fn fit_line(line: &str) -> String {
     let width = text_width();
     let is_command = line.starts_with("rerun ");

@@ -547,6 +547,20 @@ fn lists_fit_into_a_narrow_terminal() {
 }
 
 #[test]
+fn random_walks_and_errors_fit_into_a_narrow_terminal() {
+    let dir = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join("narrow");
+    fs::create_dir_all(&dir).expect("a directory");
+    for rule in ["persist-vote", "retry-sends-entries"] {
+        let args = ["random", "crash", "--without", rule, "--seed", "1", "--quiet"];
+        let output =
+            crate::check().args(args).current_dir(&dir).env("COLUMNS", "80").output().expect("check runs");
+        let text = stdout(&output) + &String::from_utf8_lossy(&output.stderr);
+        assert!(text.contains(rule) && text.lines().all(|line| line.chars().count() <= 80), "{text}");
+    }
+    fs::remove_dir_all(&dir).expect("the directory can be removed");
+}
+
+#[test]
 fn lists_completions_and_manual_are_printed() {
     for what in ["checks", "rules", "properties", "witnesses"] {
         let output = check("lists", &["list", what, "-w", "json"]);

@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use crate::catalogue::Check;
 use crate::cli::{Common, RandomArgs, WriteOut};
-use crate::console::{Console, text_width, wrap_list};
+use crate::console::{Console, fit, text_width, wrap_list};
 use crate::failure::Failure;
 use crate::format::grouped;
 use crate::gallery::Counterexample;
@@ -213,14 +213,14 @@ impl RandomReport {
     fn text(&self, console: &Console, interrupted: bool, rerun: &str) -> String {
         let says = match (self.property, self.violation_steps, self.shrunk_from) {
             (Some(property), Some(steps), Some(from)) => {
-                format!("{property} is violated after {steps} steps (shortened from {from})")
+                format!("“{property}” is violated in step {steps} (shortened from {from})")
             }
             _ if interrupted => "no violation found before Ctrl-C".to_string(),
             _ => "no violation found, but random walks do not cover all states".to_string(),
         };
         let trace = self.trace.as_ref().map_or(String::new(), |path| format!("trace   {path}\n"));
         let seen: String = self.witnesses.iter().map(|witness| witness.line(console)).collect();
-        format!(
+        fit(&format!(
             "random  {:13} {}\n        walks: {} · steps: {} · {:.1} s · seed {}\n{seen}{trace}VERDICT {}  {says}\nrerun   {rerun}\n",
             self.check,
             wrap_list(&self.bounds, 22),
@@ -229,7 +229,7 @@ impl RandomReport {
             self.seconds,
             self.seed,
             paint(self.verdict, console),
-        )
+        ))
     }
 }
 

@@ -32,7 +32,7 @@ fn main() -> ExitCode {
     match verbs::dispatch(cli) {
         Ok(code) => ExitCode::from(code),
         Err(failure) => {
-            eprintln!("error: {failure}");
+            console::print_error(&failure.message);
             if failure.exit == exit::USAGE {
                 eprintln!("\nFor more information, try '--help'.");
             }

@@ -44,7 +44,7 @@ pub fn text(status: &RunStatus) -> String {
         let pid = pid.map_or("-".to_string(), |pid| pid.to_string());
         let commit = commit.map_or("-".to_string(), |commit| commit.to_string());
         // Writing to a string never fails.
-        let _ = writeln!(text, "  {server:3} {role:21}  commit {commit:6}  pid {pid:7}  http://{http}");
+        let _ = writeln!(text, "  {server:3} {role:24} commit {commit:6} pid {pid:7}  http://{http}");
         for fault in faults {
             let _ = writeln!(text, "         {fault}");
         }

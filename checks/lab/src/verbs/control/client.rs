@@ -47,7 +47,7 @@ pub fn operate(arguments: &[OsString]) -> Option<u8> {
                 exit::OK
             }
             Ok(Reply::Refused { exit, message }) | Err(Failure { exit, message }) => {
-                eprintln!("error: {message}");
+                raftlab_check::console::print_error(&message);
                 exit
             }
             Ok(_) => exit::INTERNAL,

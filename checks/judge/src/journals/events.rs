@@ -162,8 +162,7 @@ impl Events {
             }
             None if after.is_empty() => return,
             None => {
-                let because = vec!["this sums up earlier steps".to_string()];
-                event(self.left_out_at, id, Kind::Other, format!("{id} replicates the log"), because)
+                event(self.left_out_at, id, Kind::Other, "steps that are left out".to_string(), Vec::new())
             }
         };
         self.list.push(Event { after, ..event });
@@ -274,6 +273,10 @@ fn is_key(cause: Cause<'_>, server: &Server, done: &StepResult) -> bool {
         matches!(cause, Cause::Input(Input::Receive { message, .. }) if is_key_message(message));
     matches!(cause, Cause::Start | Cause::Input(Input::Transfer(_) | Input::Reconfigure(_)))
         || is_received
+        || done
+            .sent
+            .iter()
+            .any(|(_, sent)| matches!(sent.body, Body::RequestVote { .. } | Body::VoteReply { .. }))
         || truncated
         || !done.snapshots.is_empty()
         || standing(was) != standing(is)

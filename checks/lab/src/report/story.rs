@@ -355,17 +355,22 @@ fn curves(told: &Told) -> Vec<Curve> {
         return curves;
     }
     {
-        let mut add =
-            |chart: &str, name: &str, unit: &str, read: &dyn Fn(&crate::run::files::Second) -> f64| {
-                let points =
-                    told.run.load.iter().map(|second| (since(second.at_us), Some(read(second)))).collect();
-                curves.push(Curve { chart: chart.into(), name: name.into(), unit: unit.into(), points });
-            };
-        add("Requests per second", "done", "", &|second| float(second.done));
-        add("Requests per second", "failed", "", &|second| float(second.failed));
-        add("Requests per second", "unknown", "", &|second| float(second.unknown));
-        add("Latency of requests", "median", "ms", &|second| float(second.p50_us) / 1000.0);
-        add("Latency of requests", "99th percentile", "ms", &|second| float(second.p99_us) / 1000.0);
+        let mut add = |chart: &str,
+                       name: &str,
+                       unit: &str,
+                       read: &dyn Fn(&crate::run::files::Second) -> Option<f64>| {
+            let points = told.run.load.iter().map(|second| (since(second.at_us), read(second))).collect();
+            curves.push(Curve { chart: chart.into(), name: name.into(), unit: unit.into(), points });
+        };
+        add("Requests per second", "done", "", &|second| Some(float(second.done)));
+        add("Requests per second", "failed", "", &|second| Some(float(second.failed)));
+        add("Requests per second", "unknown", "", &|second| Some(float(second.unknown)));
+        add("Latency of requests", "median", "ms", &|second| {
+            (second.done > 0).then(|| float(second.p50_us) / 1000.0)
+        });
+        add("Latency of requests", "99th percentile", "ms", &|second| {
+            (second.done > 0).then(|| float(second.p99_us) / 1000.0)
+        });
     }
     let mut gauge = |chart: &str, unit: &str, read: &dyn Fn(&Sample) -> Option<f64>| {
         for server in told.run.servers() {

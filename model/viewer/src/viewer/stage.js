@@ -113,7 +113,9 @@ export class Stage {
     if (event && event.server === name && event.kind === "truncate") return "entries deleted";
     if (state.disk_stalled) return "disk stalled";
     const own = faults.filter((fault) => (fault.servers || []).includes(name));
-    return own.map(faultTag).find(Boolean) || null;
+    const tags = [...new Set(own.map(faultTag).filter(Boolean))];
+    const all = tags.join(", ");
+    return tags.length < 2 || textWidth(all, 11, 700) < this.size.width - 20 ? all : `${tags.at(-1)} +${tags.length - 1}`;
   }
 
   card(name, state, tag) {
@@ -266,8 +268,10 @@ export class Stage {
       const [a, b] = [this.places.get(from), this.places.get(to)];
       const ends = { x1: a.x, y1: a.y, x2: b.x, y2: b.y };
       const [there, back] = [cut.has(`${from} ${to}`), cut.has(`${to} ${from}`)];
-      parts.push(svg("line", { class: there || back ? "rv-link rv-cut" : "rv-link", ...ends }));
-      if (there || back) tags.push(this.scissors(from, to, there, back));
+      const slow = faults.findLast(({ text, servers }) => text.startsWith("link ") && servers?.includes(from) && servers.includes(to));
+      const word = there && back ? "cut" : there ? `${from} ↛ ${to}` : back ? `${to} ↛ ${from}` : slow?.text.split(" ").slice(3).join(" ");
+      parts.push(svg("line", { class: `rv-link${there || back ? " rv-cut" : slow ? " rv-faulty" : ""}`, ...ends }));
+      if (word) tags.push(this.linkTag(from, to, word));
       if (this.handlers.onLinkClick) {
         const click = button((event) => this.handlers.onLinkClick(from, to, event));
         parts.push(svg("line", { class: "rv-hit", ...ends, ...click }, svg("title", {}, `Link between ${from} and ${to}`)));
@@ -276,9 +280,8 @@ export class Stage {
     this.links.replaceChildren(...parts, ...tags.filter(Boolean));
   }
 
-  // Marks a cut link in its middle, with an arrow if only one direction is cut.
-  scissors(from, to, there, back) {
-    const word = there && back ? "cut" : there ? `${from} ↛ ${to}` : `${to} ↛ ${from}`;
+  // Names the fault of a link in its middle.
+  linkTag(from, to, word) {
     const [width, height] = [textWidth(word, 11, 700) + 12, 18];
     const cards = [...this.places.values()].map((place) => ({ ...place, width: this.size.width + 6, height: this.size.height + 24 }));
     const spot = free(this.path(from, to, 0), 0.5, { width, height }, [...cards, ...this.cuts]);

@@ -50,7 +50,7 @@ use std::time::Instant;
 
 use raftlab_check::failure::Failure;
 use raftlab_core::{NodeId, Rule};
-use raftlab_model::Server;
+use raftlab_model::{Server, Weakening};
 use raftlab_node::journal::Record;
 
 pub use self::events::{Events, make_story_readable};
@@ -76,6 +76,17 @@ pub struct Options {
     pub without: Option<Rule>,
     /// Times of the faults in microseconds, on the clock of the run. The report has the commits before and after each.
     pub faults: BTreeSet<u64>,
+}
+
+impl Options {
+    /// Returns the options for servers that ran without a rule of the core or of its host.
+    pub fn weakened(weakening: Option<Weakening>) -> Options {
+        match weakening {
+            Some(Weakening::Rule(rule)) => Options { without: Some(rule), ..Options::default() },
+            Some(Weakening::HostBug(_)) => Options { has_host_bugs: true, ..Options::default() },
+            None => Options::default(),
+        }
+    }
 }
 
 /// Replays and checks the journals in a directory. Never panics, whatever the files contain.

@@ -4,7 +4,7 @@
 //! and the history are judged as those of real servers: the cores are replayed under the properties of the model, and the
 //! history must be linearizable.
 
-mod host_bugs;
+pub(crate) mod host_bugs;
 pub mod judge;
 mod memory;
 pub mod plan;

@@ -34,6 +34,7 @@ fn a_running_cluster_breaks_without_a_rule() {
         (("majority-elects", "Election Safety"), "n2", "wait 1s\n"),
         (("truncate-only-on-conflict", "committed on a quorum"), "n3", "wait 1s\n"),
         (stale_read, "n2", "wait 1s\n"),
+        (("persist-vote", "Election Safety"), "n2", "wait 1s\n"),
         (one_vote, "n1", lagging),
         (stale_read, "n1", &*writes),
     ] {
@@ -73,4 +74,14 @@ fn the_explorer_continues_a_session() {
     assert!(response.contains("\"action\":\"crash n2\""), "{response}");
     // The leader has just received the write, and has committed nothing but its no-op.
     assert!(response.contains("n2@1 L 1 [1@1 2@1"), "{response}");
+}
+
+#[test]
+fn a_server_forgets_its_vote_without_a_rule_of_the_host() {
+    for (flags, vote) in [("", Some("n1")), ("--without persist-vote", None)] {
+        let scenario = format!("up 3 {flags}\nmove-leader n1\nwait 1s\nkill n3\nstart n3\nwait 1ms\n");
+        let events = play(&scenario, Purpose::Stage).expect("it can be played").stream.events;
+        let state = events.iter().rev().find_map(|event| event.after.get("n3")).expect("n3 restarts");
+        assert_eq!(state.vote.as_deref(), vote, "{scenario}");
+    }
 }

@@ -138,7 +138,7 @@ fn the_checker_finds_figure_8_when_the_rule_is_disabled() {
         page.fill("Search the rules", "commit-own-term");
         page.click("Disable");
         page.see("Disabled: A leader commits an entry by counting replicas only if the entry is from its current term.");
-        page.click("Show me");
+        page.click("Break it");
         page.see("is violated after");
         page.see("Figure 8");
         page.press(Key::End.into());

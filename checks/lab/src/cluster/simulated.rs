@@ -38,6 +38,7 @@ use super::backend::{Backend, Pending, Process, Request, ready};
 use super::load::STOP_TIMEOUT;
 use super::lock::lock;
 use super::recording::{JOURNALS, Recording, Settings};
+use crate::random::host_bugs::weaken;
 use crate::run::clock::Clock;
 use crate::run::files::ServerDocument;
 use crate::run::measured::Sample;
@@ -69,9 +70,8 @@ pub fn world(settings: &Settings, dir: &Path) -> Result<(World, Clock), Failure>
     let observer: Box<dyn WorldObserver> =
         if settings.is_recorded { Box::new(Journals::new(dir.join(JOURNALS))) } else { Box::new(NoObserver) };
     let (without, flags) = spec::without(&settings.flags)?;
-    let world = World::new(settings.seed, spec::spec(&flags)?, Durations::default(), observer).with_shape(
-        Box::new(move |config| without.iter().fold(config, |config, rule| config.without(*rule))),
-    );
+    let world =
+        weaken(World::new(settings.seed, spec::spec(&flags)?, Durations::default(), observer), without);
     let clock = Clock::World(Arc::clone(world.clock()));
     Ok((world, clock))
 }

@@ -1,21 +1,52 @@
-//! The model's host bugs, in the simulated servers of `lab random`.
+//! The model's host bugs, in simulated servers.
 
+use std::sync::Arc;
+
+use raftlab_check::failure::Failure;
+use raftlab_check::gallery::Counterexample;
 use raftlab_core::{Message, NodeId, Raft, Write};
 use raftlab_model::{HostBug, Weakening};
 use raftlab_node::kv::Command;
 use raftlab_node::node::Request;
-use raftlab_sim::HostBugs;
+use raftlab_sim::{HostBugs, World};
 
+use crate::bridge::GALLERY;
 use crate::bridge::lies::{also_hears, grants_unchecked, irreproducible, syncs_later};
 
 /// Behaviour of a simulated host that has this bug.
 #[derive(Clone, Copy, Debug)]
-pub struct BuggyHost(pub HostBug);
+struct BuggyHost(HostBug);
 
 /// Returns whether simulated servers can have this bug.
 pub fn is_possible(bug: HostBug) -> bool {
     // A state machine without a session table is simulated by removing the session from all commands.
     bug == HostBug::NoSessions || irreproducible(Some(Weakening::HostBug(bug))).is_none()
+}
+
+/// Returns the way in which simulated servers run without the rule of a counterexample.
+///
+/// # Errors
+///
+/// If only the model can run without it.
+pub fn simulated(&Counterexample { name, weakening, .. }: &Counterexample) -> Result<Weakening, Failure> {
+    match weakening {
+        Weakening::HostBug(bug) if !is_possible(bug) => {
+            let why = irreproducible(Some(weakening)).map_or(String::new(), |why| format!(": {why}"));
+            Err(Failure::usage(format!(
+                "{name} is not simulated{why}; its counterexample is {GALLERY}/{name}.trace"
+            )))
+        }
+        _ => Ok(weakening),
+    }
+}
+
+/// Disables a rule in all servers of a world.
+pub fn weaken(world: World, weakening: Option<Weakening>) -> World {
+    match weakening {
+        Some(Weakening::Rule(rule)) => world.with_shape(Box::new(move |config| config.without(rule))),
+        Some(Weakening::HostBug(bug)) => world.with_host_bugs(Arc::new(BuggyHost(bug))),
+        None => world,
+    }
 }
 
 impl HostBugs for BuggyHost {

@@ -30,12 +30,7 @@ pub fn run(plan: &Plan, weakening: Option<Weakening>) -> (Outcome, Option<Findin
 
 fn judge(outcome: &mut Outcome, weakening: Option<Weakening>) -> Option<Finding> {
     let incarnations = std::mem::take(&mut outcome.incarnations);
-    let options = match weakening {
-        Some(Weakening::Rule(rule)) => Options { without: Some(rule), ..Options::default() },
-        Some(Weakening::HostBug(_)) => Options { has_host_bugs: true, ..Options::default() },
-        None => Options::default(),
-    };
-    let report = journals::replay(incarnations, &options);
+    let report = journals::replay(incarnations, &Options::weakened(weakening));
     if let Some(finding) = report.findings.first() {
         let property = finding.property.map_or("replay", |property| property).to_string();
         return Some(Finding { property, why: finding.to_string(), exit: report.exit });

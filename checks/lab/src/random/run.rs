@@ -3,10 +3,9 @@
 pub(super) mod recovery;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use raftlab_check::console::catch_panic;
-use raftlab_core::{Config, Index, Membership, NodeId, Span, Time};
+use raftlab_core::{Index, Membership, NodeId, Span, Time};
 use raftlab_model::{Weakening, panic_message};
 use raftlab_node::chaos::FaultCount;
 use raftlab_node::journal::Record;
@@ -16,7 +15,7 @@ use raftlab_sim::host::StartError;
 use raftlab_sim::{ClientId, ClientRequest, ClientResponse, JoinMode, NoObserver, World, WorldObserver};
 
 use self::recovery::Violation;
-use super::host_bugs::BuggyHost;
+use super::host_bugs::weaken;
 use super::memory::{Incarnations, Recorders};
 use super::plan::{Plan, RecoveryCheck};
 use crate::cluster::simulated::inject;
@@ -135,14 +134,7 @@ impl<'a> Run<'a> {
         observer: Box<dyn WorldObserver>,
         incarnations: Incarnations,
     ) -> Run<'a> {
-        let mut world = World::new(plan.seed, plan.spec, plan.durations, observer);
-        world = match weakening {
-            Some(Weakening::Rule(rule)) => {
-                world.with_shape(Box::new(move |config: Config| config.without(rule)))
-            }
-            Some(Weakening::HostBug(bug)) => world.with_host_bugs(Arc::new(BuggyHost(bug))),
-            None => world,
-        };
+        let mut world = weaken(World::new(plan.seed, plan.spec, plan.durations, observer), weakening);
         let initial_voters: Vec<_> = (1..=plan.initial_voters).map(NodeId).collect();
         for server in &initial_voters {
             world.add(*server, JoinMode::InitialVoters(initial_voters.clone()));

@@ -17,10 +17,9 @@ use raftlab_model::Weakening;
 use rayon::prelude::*;
 
 use super::RandomArgs;
-use super::host_bugs::is_possible;
+use super::host_bugs::{is_possible, simulated};
 use super::judge::{Finding, run};
 use super::plan::Plan;
-use crate::bridge::lies::irreproducible;
 use crate::bridge::{BridgedTrace, GALLERY, Outcome, bridge};
 
 /// Number of seeds that run at the same time.
@@ -90,15 +89,7 @@ fn named(name: &str) -> Result<&'static Counterexample, Failure> {
         let names: Vec<_> = known().map(|counterexample| counterexample.name).chain(["all"]).collect();
         return Err(Failure::usage(unknown("rule", name, names)));
     };
-    match found.weakening {
-        Weakening::HostBug(bug) if !is_possible(bug) => {
-            let why = irreproducible(Some(found.weakening)).map_or(String::new(), |why| format!(": {why}"));
-            Err(Failure::usage(format!(
-                "{name} is not simulated{why}; its counterexample is {GALLERY}/{name}.trace"
-            )))
-        }
-        _ => Ok(found),
-    }
+    simulated(found).map(|_| found)
 }
 
 /// Returns the first seed with a violation, counted from 1, and the violation.

@@ -81,7 +81,7 @@ pub fn options(dir: &Path) -> Result<Options, Failure> {
     let document: Option<RunDocument> = serde_json::from_str(&document).ok();
     let flags = document.as_ref().map_or(&[][..], |document| &document.node_flags);
     let is_running = document.as_ref().is_some_and(|document| document.ended_at_us.is_none());
-    let mut options = Options { without: spec::without(flags)?.0, ..Options::default() };
+    let mut options = Options::weakened(spec::without(flags)?.0);
     if is_running {
         // Their journals have no end yet.
         options.killed = last_incarnations(&journals(dir));

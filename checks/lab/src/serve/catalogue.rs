@@ -7,6 +7,7 @@ use raftlab_check::gallery::{self, Code};
 use raftlab_core::Rule;
 use serde::Serialize;
 
+use crate::random::host_bugs::simulated;
 use crate::run::files::RunDocument;
 use crate::scenario::Scenario;
 use crate::scenario::library::SCENARIOS;
@@ -44,6 +45,8 @@ struct Example {
     section: &'static str,
     statement: &'static str,
     property: &'static str,
+    /// True if a cluster on the stage can run without the rule. Otherwise, only the model can.
+    is_simulated: bool,
 }
 
 #[derive(Debug, Serialize)]
@@ -78,6 +81,7 @@ pub fn catalogue() -> Catalogue {
         section: own.section,
         statement: own.statement,
         property: own.property,
+        is_simulated: simulated(own).is_ok(),
     });
     let rules = Rule::ALL.iter().map(|rule| About {
         name: rule.name(),

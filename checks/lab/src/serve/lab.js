@@ -153,7 +153,7 @@ function show(next, from) {
   find("#disabled").hidden = !rule;
   if (rule) find("#disabled").replaceChildren(
     html("p", {}, html("b", {}, "Disabled: "), ruleNamed(rule)?.statement || rule), goal(rule),
-    tool("Show me", () => inTurn(search)), tool("Enable again", () => inTurn(() => change(withoutRule(run.text, null), now()))));
+    ...(isSearchable(rule) ? [tool("Break it", () => inTurn(() => search(rule)))] : []), tool("Enable again", () => inTurn(() => change(withoutRule(run.text, null), now()))));
   drawMoment(viewer.moment);
 }
 
@@ -176,8 +176,8 @@ function head(title, text = "", about = "", command = "") {
     about && html("details", {}, html("summary", {}, "Background"), html("p", {}, linked(about))));
 }
 
-// Returns an invitation to do by hand what a counterexample shows. Only rules of the core can be disabled in a cluster.
-const challenge = (rule) => (ruleNamed(rule)
+// Returns an invitation to do by hand what a counterexample shows.
+const challenge = (rule) => (ruleNamed(rule)?.is_simulated
   ? [goal(rule, "Can you do it yourself? "), html("a", { href: address({ scenario: `up 3 --without ${rule}\nwait 3s\n` }) }, "Start a cluster without this rule")]
   : [html("p", {}, "Can it end differently? Stop at any step, click a server, and choose what happens next.")]);
 
@@ -347,23 +347,27 @@ function drawOperations() {
   }));
 }
 
-const ruleNamed = (name) => catalogue.rules.find((rule) => rule.name === name);
+// Returns the rules of the core, and then those of the program around it.
+const allRules = () => [
+  ...catalogue.rules.map((rule) => ({ ...rule, is_simulated: true })),
+  ...catalogue.counterexamples.filter((one) => !catalogue.rules.some((rule) => rule.statement === one.statement)).map((one) => ({ ...one, consequence: one.title })),
+];
+const ruleNamed = (name) => allRules().find((rule) => rule.name === name);
+const isSearchable = (name) => catalogue.counterexamples.some((one) => one.name === name);
 
 function openRules(search = "") {
   const [dialog, input, list] = [find("#rules"), find("#rules input"), find("#rules ul")];
-  const item = ({ name, section, statement, consequence, property, code }) => html("li", {},
-    html("p", {}, html("b", {}, statement), ` ${plainText(section)}`), html("p", {}, consequence ? `Without it: ${consequence}` : `Without it, “${property}” no longer holds.`),
+  const item = ({ name, section, statement, consequence, code, is_simulated: isSimulated }) => html("li", {},
+    html("p", {}, html("b", {}, statement), ` ${plainText(section)}`), html("p", {}, `Without it: ${consequence}`),
     code && html("p", { class: "code" }, html("span", {}, `${code.file}:${code.line}`), html("code", {}, code.text)),
-    run && ruleNamed(name) && tool("Disable", () => {
+    run && tool(isSimulated ? "Disable" : "Break it in the checker", () => {
       dialog.close();
-      inTurn(() => change(withoutRule(run.text, name), now()));
+      inTurn(() => (isSimulated ? change(withoutRule(run.text, name), now()) : search(name)));
     }),
-    catalogue.counterexamples.some((one) => one.name === name) && html("a", { href: address({ counterexample: name }), onclick: () => dialog.close() }, "Watch what happens without it"));
-  // The program around the core has rules, too. They cannot be disabled in a cluster.
-  const all = [...catalogue.rules, ...catalogue.counterexamples.filter((one) => !ruleNamed(one.name))];
+    isSearchable(name) && html("a", { href: address({ counterexample: name }), onclick: () => dialog.close() }, "Watch what happens without it"));
   const draw = () => {
     const words = input.value.toLowerCase().split(/\s+/);
-    const found = all.filter(({ code, ...rule }) => words.every((word) => Object.values(rule).join(" ").toLowerCase().includes(word)));
+    const found = allRules().filter(({ code, ...rule }) => words.every((word) => Object.values(rule).join(" ").toLowerCase().includes(word)));
     list.replaceChildren(...(found.length ? found.map(item) : [html("li", {}, "No rule has these words.")]));
   };
   input.oninput = draw;
@@ -373,9 +377,9 @@ function openRules(search = "") {
 }
 
 // Searches for a violation, from the cluster on the stage.
-function search() {
+function search(rule) {
   remember();
-  history.pushState({ depth: (history.state?.depth || 0) + 1 }, "", address({ scenario: upTo(run, nextTime()).text, break: disabledRule(run.text) }));
+  history.pushState({ depth: (history.state?.depth || 0) + 1 }, "", address({ scenario: upTo(run, nextTime()).text, break: rule }));
   return open();
 }
 

@@ -33,18 +33,16 @@ pub struct ValidateArgs {
 /// Replays the journals, and prints the result.
 pub fn validate(args: &ValidateArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
     let dir = common.out.as_deref().map(|out| RunDir::create(Some(out), "validate")).transpose()?;
-    let killed = args.killed.iter().copied().collect();
-    let mut options = Options { killed, without: args.without, ..Options::default() };
+    let mut options = Options::default();
     let (mut journals, mut clients) = (args.dir.clone(), None);
     if args.dir.join(JOURNALS).is_dir() {
-        // The run recorded which servers were killed, and the history of its clients.
-        let known = judgements::options(&args.dir)?;
-        options.killed.extend(known.killed);
-        options.has_other_initial_voters |= known.has_other_initial_voters;
-        options.faults = known.faults;
+        // The run recorded which servers were killed, the disabled rule, and the history of its clients.
+        options = judgements::options(&args.dir)?;
         journals = args.dir.join(JOURNALS);
         clients = judgements::linearizability(&args.dir.join("history.jsonl"));
     }
+    options.killed.extend(&args.killed);
+    options.without = args.without.or(options.without);
     let report = journals::validate(&journals, &options);
     let json = serde_json::to_string_pretty(&report).map_err(|error| Failure::internal(error.to_string()))?;
     if let Some(dir) = dir {

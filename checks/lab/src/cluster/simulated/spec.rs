@@ -2,10 +2,14 @@
 
 use clap::Parser;
 use raftlab_check::failure::Failure;
+use raftlab_check::gallery;
 use raftlab_check::nearest::unknown;
 use raftlab_core::Rule;
+use raftlab_model::Weakening;
 use raftlab_server::program::Flags;
 use raftlab_sim::Spec;
+
+use crate::random::host_bugs::simulated;
 
 /// Length of a log segment in bytes: short, so that logs have many.
 const SEGMENT_BYTES: u64 = 64 << 10;
@@ -20,12 +24,18 @@ pub const WITHOUT: &str = "--without";
 ///
 /// # Errors
 ///
-/// If there is no such rule.
-pub fn without(flags: &[String]) -> Result<(Option<Rule>, Vec<String>), Failure> {
+/// If there is no such rule, or simulated servers cannot run without it.
+pub fn without(flags: &[String]) -> Result<(Option<Weakening>, Vec<String>), Failure> {
     let Some(at) = flags.iter().position(|flag| flag == WITHOUT) else { return Ok((None, flags.to_vec())) };
     let name = flags.get(at + 1).map_or("", String::as_str);
-    let known = || Rule::ALL.iter().map(|rule| rule.name());
-    let rule = Rule::named(name).ok_or_else(|| Failure::usage(unknown("rule", name, known())))?;
+    let rule = match (Rule::named(name), gallery::named(name)) {
+        (Some(rule), _) => Weakening::Rule(rule),
+        (None, Some(counterexample)) => simulated(counterexample)?,
+        (None, None) => {
+            let known: Vec<_> = gallery::all().map(|own| own.name).collect();
+            return Err(Failure::usage(unknown("rule", name, known)));
+        }
+    };
     Ok((Some(rule), [&flags[..at], &flags[at + 2..]].concat()))
 }
 

@@ -76,6 +76,9 @@ pub struct Options {
     pub without: Option<Rule>,
     /// Times of the faults in microseconds, on the clock of the run. The report has the commits before and after each.
     pub faults: BTreeSet<u64>,
+    /// Time from which every step is an event for the viewer, on the same clock. Before it, only key steps are. By
+    /// default, the length of the run decides.
+    pub all_events_from: Option<u64>,
 }
 
 impl Options {

@@ -120,20 +120,22 @@ pub struct Linearizability {
 ///
 /// If `dir` is not a directory, or has no readable `faults.jsonl`.
 pub fn story(dir: &Path) -> Result<Stream, Failure> {
-    story_and_requests(dir).map(|(story, _)| story)
+    story_and_requests(dir, &judgements::judge(dir)?).map(|(story, _)| story)
 }
 
 /// Returns the events of a run as the viewer shows them, and the requests in its scenario, each with its name.
 ///
 /// # Errors
 ///
-/// If `dir` is not a directory, or has no readable `faults.jsonl`.
-pub fn story_and_requests(dir: &Path) -> Result<(Stream, Vec<(String, Operation)>), Failure> {
+/// If `dir` is not a directory.
+pub fn story_and_requests(
+    dir: &Path,
+    judgements: &Judgements,
+) -> Result<(Stream, Vec<(String, Operation)>), Failure> {
     let run = run::read::read(dir)?;
-    let judgements = judgements::judge(dir)?;
     let findings = findings::Findings::of(&run);
-    let verdict = verdict::judge(&run, &findings, &judgements);
-    let told = Told { dir, run: &run, findings: &findings, judgements: &judgements, verdict: &verdict };
+    let verdict = verdict::judge(&run, &findings, judgements);
+    let told = Told { dir, run: &run, findings: &findings, judgements, verdict: &verdict };
     let story = story::stream(&told);
     Ok((story, run.requests))
 }

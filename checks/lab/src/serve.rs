@@ -86,6 +86,9 @@ struct Play {
     /// Number of events that the page has already.
     #[serde(default)]
     known: usize,
+    /// [`Played::detail`] of these events.
+    #[serde(default)]
+    detail: String,
 }
 
 #[derive(Debug, Serialize)]
@@ -93,6 +96,8 @@ struct Played {
     stream: Stream,
     /// Number of events that are left out, because the page has them.
     events_from: usize,
+    /// Level of detail, as an opaque text. If it changes, the events on the page are no longer valid.
+    detail: String,
     lines: Vec<PlayedStep>,
     operations: Vec<Operation>,
     /// End of the scenario, in microseconds since its start.
@@ -172,7 +177,7 @@ fn router(access: Arc<Access>) -> axum::Router {
         .with_state(slots)
 }
 
-fn text(kind: &'static str, text: &'static str) -> Response {
+fn text(kind: &'static str, text: impl IntoResponse) -> Response {
     (
         [
             (header::CONTENT_TYPE, format!("{kind}; charset=utf-8")),
@@ -185,7 +190,7 @@ fn text(kind: &'static str, text: &'static str) -> Response {
 
 fn script(all: &[(&str, &'static str)], name: &str) -> Response {
     match all.iter().find(|(known, _)| *known == name) {
-        Some((_, script)) => text("text/javascript", script),
+        Some((_, script)) => text("text/javascript", *script),
         None => StatusCode::NOT_FOUND.into_response(),
     }
 }
@@ -200,12 +205,18 @@ async fn compute<T: Send + 'static>(
     done.unwrap_or_else(|error| Err(Refused { error: error.to_string(), line: None }))
 }
 
-async fn play(State(slots): State<Slots>, Json(request): Json<Play>) -> Result<Json<Played>, Refused> {
-    let Session { mut stream, lines, operations, end, .. } =
-        compute(slots, move || session::play(&request.scenario, Purpose::Stage)).await?;
-    let events_from = request.known.min(stream.events.len());
-    stream.events.drain(..events_from);
-    Ok(Json(Played { stream, events_from, lines, operations, end }))
+async fn play(State(slots): State<Slots>, Json(request): Json<Play>) -> Result<Response, Refused> {
+    let work = move || {
+        let Session { mut stream, lines, operations, end, all_events_from, .. } =
+            session::play(&request.scenario, Purpose::Stage)?;
+        let detail = format!("{all_events_from:?} {}", stream.notes.len());
+        let events_from = if detail == request.detail { request.known.min(stream.events.len()) } else { 0 };
+        stream.events.drain(..events_from);
+        // Unlike `Json`, this shares the viewer's serializer, which is optimized in every build.
+        let json = serde_json::to_string(&Played { stream, events_from, detail, lines, operations, end });
+        Ok(text("application/json", json.map_err(|error| Failure::internal(error.to_string()))?))
+    };
+    compute(slots, work).await
 }
 
 async fn page(State(slots): State<Slots>, Json(request): Json<Play>) -> Result<Html<String>, Refused> {

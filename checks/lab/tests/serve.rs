@@ -85,3 +85,23 @@ fn a_server_forgets_its_vote_without_a_rule_of_the_host() {
         assert_eq!(state.vote.as_deref(), vote, "{scenario}");
     }
 }
+
+#[test]
+fn a_long_session_shows_its_latest_heartbeats() {
+    let session = play("up 3\nwait 60s\n", Purpose::Stage).expect("it can be played");
+    let events =
+        session.stream.events.iter().filter(|event| event.sent.iter().any(|own| own.label == "heartbeat"));
+    let seconds: Vec<_> = events.map(|event| event.at / 1_000_000).collect();
+    assert!(seconds.contains(&60) && !seconds.contains(&30), "{seconds:?}");
+}
+
+/// Votes wait for the disk, so the step that sends them changes no role.
+#[test]
+fn an_outage_under_load_shows_votes_and_no_latency() {
+    let scenario = "up 3\nload 8 clients rate 400\nwait 2s\nkill follower\nkill leader\nwait 3s\n";
+    let stream = play(scenario, Purpose::Stage).expect("it can be played").stream;
+    assert!(!stream.notes.is_empty(), "only key steps are shown");
+    assert!(stream.events.iter().flat_map(|event| &event.sent).any(|own| own.kind == "VoteReply"));
+    let median = stream.curves.iter().find(|curve| curve.name == "median").expect("a curve");
+    assert!(median.points.iter().any(|(_, ms)| ms.is_none()), "{median:?}");
+}

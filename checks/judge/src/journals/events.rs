@@ -38,6 +38,8 @@ pub struct Events {
     pub end: Option<Event>,
     /// True if only key steps are kept.
     pub is_brief: bool,
+    /// Time at which `is_brief` becomes false.
+    pub all_from: Option<u64>,
     /// Messages on their way, by sender and receiver.
     in_flight: BTreeMap<(NodeId, NodeId), VecDeque<(u64, raftlab_core::Message)>>,
     messages: u64,
@@ -92,7 +94,9 @@ impl Events {
             self.faults = self.faults.split_off(&at);
             self.is_commit_due = true;
         }
-        if is_key || is_after_fault {
+        let is_first_of_all = self.is_brief && self.all_from.is_some_and(|from| from <= at);
+        self.is_brief &= !is_first_of_all;
+        if is_key || is_after_fault || is_first_of_all {
             let before = self.changed_states(servers, Some(id));
             self.catch_up(id, before);
         }

@@ -93,7 +93,9 @@ impl Run {
         let journals =
             found.into_iter().map(|(id, incarnations)| Ok((id, ServerJournals::new(incarnations)?)));
         let run = Run::new(journals.collect::<Result<_, InputError>>()?, totals, options);
-        let events = Events::new(steps > STEPS_WITH_ALL_EVENTS, options.faults.clone());
+        let is_brief = steps > STEPS_WITH_ALL_EVENTS || options.all_events_from.is_some();
+        let mut events = Events::new(is_brief, options.faults.clone());
+        events.all_from = options.all_events_from;
         Ok(Run { figures: Some(Figures::new(options.faults.clone())), events: Some(events), ..run })
     }
 

@@ -110,7 +110,8 @@ fn last_incarnations(journals: &Path) -> BTreeSet<IncarnationId> {
     last.into_iter().collect()
 }
 
-fn validation(report: Report) -> Validation {
+/// Summarizes the report of a replay.
+pub fn validation(report: Report) -> Validation {
     let totals = report.totals;
     let summary = format!(
         "{}: {} servers, {} incarnations, {} steps replayed in {:.1} s",

@@ -93,7 +93,7 @@ pub fn stream(told: &Told) -> Stream {
         details: details(told),
     };
     set_status(&mut stream);
-    if stream.events.len() > EVENTS_MAX {
+    if stream.events.len() > EVENTS_MAX && replayed.is_none_or(|events| events.all_from.is_none()) {
         shorten(&mut stream.events);
         let left = "Only elections, faults, the commits around them, deleted entries and single requests of \
                     clients are shown.";

@@ -17,7 +17,7 @@ async function request(path, body, signal) {
 export const fetchCatalogue = () => request("api/catalogue");
 export const fetchCounterexample = (name) => request(`api/counterexamples/${encodeURIComponent(name)}`);
 export const fetchRun = (name, known) => request(`api/runs/${encodeURIComponent(name)}?known=${known}`);
-export const simulate = (scenario, known) => request("api/run", { scenario, known });
+export const simulate = (scenario, known, detail) => request("api/run", { scenario, known, detail });
 export const searchViolation = (scenario, rule, signal) => request("api/break", { scenario, rule }, signal);
 export const follow = (scenario, rule, path) => request("api/follow", { scenario, rule, path });
 export const startExplorer = (scenario, rule) => request("api/explorer", { scenario, rule });

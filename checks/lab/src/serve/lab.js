@@ -127,16 +127,16 @@ function patiently(simulation) {
 
 // Runs a scenario. `known` is the number of events at its start that the page has already.
 async function simulated(text, known) {
-  const answer = await simulate(text, known);
-  // A long session keeps only its key events, so those on the page are no longer the same.
-  if (known && String(answer.stream.notes) !== String(run.stream.notes)) return simulated(text, 0);
-  const before = known ? run.stream.events.slice(0, answer.events_from) : [];
+  const earlier = run;
+  const answer = await simulate(text, known, earlier?.detail);
+  const before = known ? earlier.stream.events.slice(0, answer.events_from) : [];
   return { ...answer, text, stream: { ...answer.stream, events: [...before, ...answer.stream.events] } };
 }
 
-// Shows a scenario, of which the first `from` events are on the page already.
-function show(next, from) {
-  const isSame = from > 0 && String(next.stream.servers) === String(run.stream.servers);
+// Shows a scenario, of which the first `from` events are on the page already. If it `continues` the one on the page, the
+// viewer stays.
+function show(next, from, continues) {
+  const isSame = continues && ["servers", "notes"].every((part) => String(next.stream[part]) === String(run.stream[part]));
   const isEdited = run && editor.value !== run.text;
   run = next;
   if (isSame) {
@@ -216,11 +216,11 @@ async function more() {
   extending.isExtending = false;
   if (mine !== turn) return;
   if (next instanceof Error) return void (viewer.pause(), say(next.message));
-  const time = now();
-  show(next, next.events_from);
+  const [time, plays] = [now(), viewer.isPlaying];
+  show(next, next.events_from, true);
   if (!next.events_from) {
     viewer.seek(viewer.momentAt(time));
-    viewer.play();
+    if (plays) viewer.play();
   }
   remember();
 }
@@ -244,7 +244,7 @@ async function change(text, time, { known = 0, plays = false } = {}) {
     remember();
     history.pushState({ depth: (history.state?.depth || 0) + 1 }, "", address({ scenario: text, at: time }));
     say(null);
-    show(next, next.events_from);
+    show(next, next.events_from, known > 0);
     stopsAt = Math.max(lastAction(), time) + IDLE;
     // An action during the start of the cluster happens at its end.
     viewer.seek(viewer.eventAt(Math.max(time, known ? lastAction() : 0)));

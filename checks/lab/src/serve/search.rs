@@ -160,7 +160,7 @@ fn on_stage(scenario: &str, setup: Setup) -> Result<Setup, Refused> {
     if scenario.is_empty() {
         return Ok(setup);
     }
-    let (_, servers) = session::play_and(scenario, Purpose::Search, |dir, running| {
+    let (_, servers) = session::play_and(scenario, Purpose::Search, |dir, _, running| {
         journals::last_servers(&judgements::journals(dir), &judgements::options(dir)?, running)
     })?;
     Ok(Setup { bounds: bounds(&setup, &servers), start: Arc::from(servers), ..setup })

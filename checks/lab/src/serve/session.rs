@@ -15,12 +15,17 @@ use serde::Serialize;
 use super::Refused;
 use crate::cluster::recording::{Samples, Settings};
 use crate::play::{self, Progress, end};
-use crate::report;
+use crate::report::{self, Judgements, judgements};
 use crate::run::narrator::Where;
 use crate::scenario::{Command, Scenario};
 use crate::verbs::cli::On;
 use crate::verbs::supervise::{self, FOUNDED_WITHIN, Plan};
 use raftlab_judge::history::{Operation as Request, Outcome};
+use raftlab_judge::journals::{self, Options};
+
+/// Minimum time at the end of a session in which the stage shows every heartbeat, in microseconds. The page asks for less
+/// than this ahead of what it shows.
+const RECENT_US: u64 = 10_000_000;
 
 /// A played session.
 #[derive(Debug)]
@@ -33,6 +38,8 @@ pub struct Session {
     pub operations: Vec<Operation>,
     /// End of the scenario, in microseconds since its start.
     pub end: u64,
+    /// Time from which the stage shows every step, on the clock of the run. `None` under load: they are too many.
+    pub all_events_from: Option<u64>,
     /// Names of the requests that had ended for their clients by the end of the scenario, with a response or with an
     /// unknown outcome.
     answered: BTreeSet<String>,
@@ -105,8 +112,16 @@ impl Drop for Scratch {
 ///
 /// If the scenario has a mistake, or a line is not possible when its turn comes.
 pub fn play(text: &str, purpose: Purpose) -> Result<Session, Refused> {
-    let (session, (mut stream, requests)) =
-        play_and(text, purpose, |dir, _| report::story_and_requests(dir))?;
+    let (session, (mut stream, requests)) = play_and(text, purpose, |dir, session, _| {
+        let judgements = if purpose == Purpose::Stage {
+            let options = Options { all_events_from: session.all_events_from, ..judgements::options(dir)? };
+            let replayed = journals::validate(&judgements::journals(dir), &options);
+            Judgements { validation: Some(judgements::validation(replayed)), ..Judgements::default() }
+        } else {
+            judgements::judge(dir)?
+        };
+        report::story_and_requests(dir, &judgements)
+    })?;
     if purpose == Purpose::Stage {
         (stream.verdict, stream.details) = (None, Vec::new());
     }
@@ -120,7 +135,8 @@ pub fn play(text: &str, purpose: Purpose) -> Result<Session, Refused> {
     Ok(cut(Session { stream, operations, ..session }))
 }
 
-/// Plays a scenario, and calls `then` with the directory of the run and the servers that were running at the end.
+/// Plays a scenario, and calls `then` with the directory of the run, the session, and the servers that were running at
+/// the end.
 ///
 /// # Errors
 ///
@@ -128,13 +144,13 @@ pub fn play(text: &str, purpose: Purpose) -> Result<Session, Refused> {
 pub fn play_and<T>(
     text: &str,
     purpose: Purpose,
-    then: impl FnOnce(&Path, &[NodeId]) -> Result<T, Failure>,
+    then: impl FnOnce(&Path, &Session, &[NodeId]) -> Result<T, Failure>,
 ) -> Result<(Session, T), Refused> {
     let scenario = Scenario::parse("session", text)
         .map_err(|error| Refused { line: error.line(), error: error.to_string() })?;
     let scratch = Scratch::create()?;
     let (initial_voters, flags) = scenario.founding()?;
-    let has_curves = scenario.steps.iter().any(|step| matches!(step.command, Command::Load(_)));
+    let has_load = scenario.steps.iter().any(|step| matches!(step.command, Command::Load(_)));
     let settings = Settings {
         command: "lab run session.scenario".to_string(),
         seed: 1,
@@ -143,7 +159,7 @@ pub fn play_and<T>(
         is_recorded: true,
         samples: match purpose {
             Purpose::Report => Samples::All,
-            Purpose::Stage if has_curves => Samples::Status,
+            Purpose::Stage if has_load => Samples::Status,
             Purpose::Stage | Purpose::Search => Samples::None,
         },
         scenario: Some(scenario.clone()),
@@ -187,8 +203,12 @@ pub fn play_and<T>(
         PlayedStep { line: step.line, text: step.command.to_string(), at: at - began, until: until - began }
     });
     let (stream, operations) = (Stream::default(), Vec::new());
-    let session = Session { stream, lines: lines.collect(), operations, end: end - began, answered };
-    Ok((session, then(&scratch.0, &running)?))
+    // This time changes rarely, because the page then needs all events again.
+    let all_events_from = (!has_load).then(|| (end / RECENT_US).saturating_sub(1) * RECENT_US);
+    let session =
+        Session { stream, lines: lines.collect(), operations, end: end - began, all_events_from, answered };
+    let result = then(&scratch.0, &session, &running)?;
+    Ok((session, result))
 }
 
 /// Describes the requests, with what is known of them at the end of the scenario.

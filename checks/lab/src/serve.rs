@@ -68,7 +68,7 @@ pub struct ServeArgs {
     pub no_open: bool,
 }
 
-/// Semaphore that limits simulations and searches to one per processor.
+/// Semaphore that limits simulations, or searches, to one per processor.
 type Slots = Arc<Semaphore>;
 
 /// Response to a request that failed.
@@ -154,7 +154,9 @@ fn open(address: &str) {
 }
 
 fn router(access: Arc<Access>) -> axum::Router {
-    let slots: Slots = Arc::new(Semaphore::new(std::thread::available_parallelism().map_or(1, usize::from)));
+    let slots = || Arc::new(Semaphore::new(std::thread::available_parallelism().map_or(1, usize::from)));
+    // Searches take seconds. Clicks must not wait for them.
+    let searches = slots();
     axum::Router::new()
         .route("/", get(|| async { Html(PAGE) }))
         .route("/lab.css", get(|| async { text("text/css", STYLE) }))
@@ -165,16 +167,16 @@ fn router(access: Arc<Access>) -> axum::Router {
             get(|Name(name): Name<String>| async move { script(&viewer::MODULES, &name) }),
         )
         .route("/api/catalogue", get(|| async { Json(catalogue::catalogue()) }))
-        .route("/api/counterexamples/{name}", get(counterexample))
+        .route("/api/counterexamples/{name}", get(counterexample).with_state(Arc::clone(&searches)))
         .route("/api/runs/{name}", get(run))
         .route("/api/run", post(play))
         .route("/api/page", post(page))
-        .route("/api/break", post(break_cluster))
+        .route("/api/break", post(break_cluster).with_state(searches))
         .route("/api/follow", post(follow))
         .route("/api/explorer", post(explorer))
         .layer(middleware::from_fn_with_state(access, guard::check))
         .layer(axum::extract::DefaultBodyLimit::max(SCENARIO_BYTES_MAX))
-        .with_state(slots)
+        .with_state(slots())
 }
 
 fn text(kind: &'static str, text: impl IntoResponse) -> Response {

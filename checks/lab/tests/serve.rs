@@ -105,3 +105,16 @@ fn an_outage_under_load_shows_votes_and_no_latency() {
     let median = stream.curves.iter().find(|curve| curve.name == "median").expect("a curve");
     assert!(median.points.iter().any(|(_, ms)| ms.is_none()), "{median:?}");
 }
+
+#[test]
+fn a_failed_expectation_is_the_last_line_of_a_session() {
+    let session =
+        play("up 3\nexpect no leader within 1s\nwait 1s\n", Purpose::Stage).expect("it can be played");
+    assert_eq!(session.lines.last().map(|last| (last.line, last.until)), Some((2, session.end)));
+}
+
+#[test]
+fn a_session_that_is_too_long_is_refused() {
+    let refused = play("up 1\nwait 30m\n", Purpose::Stage).map(drop).expect_err("it is refused");
+    assert!(format!("{refused:?}").contains("too long"), "{refused:?}");
+}

@@ -48,7 +48,7 @@ impl<W: Write> Writer<W> {
     /// Fails if writing fails.
     pub fn record(&mut self, operation: &Operation) -> io::Result<()> {
         self.operations += 1;
-        self.line(&Line::from(operation))
+        self.to.write_all(&encode(operation)?)
     }
 
     /// Returns the number of operations written.
@@ -70,4 +70,11 @@ impl<W: Write> Writer<W> {
         serde_json::to_writer(&mut self.to, line)?;
         self.to.write_all(b"\n")
     }
+}
+
+/// Returns the line of an operation. Generic code would be compiled with the caller, which may not be optimized.
+fn encode(operation: &Operation) -> io::Result<Vec<u8>> {
+    let mut line = serde_json::to_vec(&Line::from(operation))?;
+    line.push(b'\n');
+    Ok(line)
 }

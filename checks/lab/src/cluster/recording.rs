@@ -52,7 +52,7 @@ pub struct Settings {
 pub enum Samples {
     /// No samples.
     None,
-    /// Only their status, which is enough for curves.
+    /// Only their status, once per second, which is enough for curves.
     Status,
     /// Status and metrics, which reports need. The metrics take most of the time of a simulation.
     All,

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Progress;
 use crate::cluster::Cluster;
+use crate::cluster::recording::Samples;
 use crate::report;
 use crate::report::judgements;
 use crate::run::files::{FaultOutcome, ScenarioDocument, Second, Stopped};
@@ -50,7 +51,9 @@ fn write_files(cluster: &Cluster) -> Result<(), Failure> {
     files.replace_json(judgements::DECLARED, &run.fault_counts().declared())?;
     cluster.backend.finish()?;
     files.replace("transcript.txt", &run.narrator.text())?;
-    files.replace("metrics.prom", &metrics::together(&run.pages()))?;
+    if run.settings.samples == Samples::All {
+        files.replace("metrics.prom", &metrics::together(&run.pages()))?;
+    }
     cluster.describe()?;
     let measured = run.measuring().measured.document();
     if let Some(document) = measured {

@@ -23,6 +23,8 @@ let run = null;
 let world = null;
 // Increases when something else is opened or done, so that late answers are ignored.
 let turn = 0;
+// The last result of `prepare`.
+let prepared = null;
 let stopsAt = 0;
 let remembering = 0;
 let speed = "1";
@@ -225,29 +227,42 @@ async function more() {
   remember();
 }
 
+// Simulates the scenario with one more line at the time that the stage shows. Menus call this while a person points at a
+// choice, so that the result is there at the click.
+function prepare(line) {
+  const time = nextTime();
+  const { text: before, isPast } = upTo(run, time);
+  const text = `${before}\n${line}\nwait 3s\n`;
+  if (prepared?.run !== run || prepared.text !== text) {
+    const simulation = simulated(text, run.stream.events.findLastIndex((event) => event.at < time) + 1);
+    // Only a click shows the error.
+    simulation.catch(() => (prepared = null));
+    prepared = { run, text, simulation };
+  }
+  return { ...prepared, time, isPast };
+}
+
 // Adds a line to the scenario at the time that the stage shows. Everything after that time is replaced.
 async function act(line, plays = flows()) {
-  const time = nextTime();
-  const { text, isPast } = upTo(run, time);
-  const known = run.stream.events.findLastIndex((event) => event.at < time) + 1;
-  await change(`${text}\n${line}\nwait 3s\n`, time, { known, plays });
+  const { text, time, isPast, simulation } = prepare(line);
+  await change(text, time, { simulation, plays });
   if (isPast) say(`What came after ${secondsText(time)} is replaced.`, tool("Undo", () => history.back()));
 }
 
-// Replaces the scenario. The browser's back button undoes that.
-async function change(text, time, { known = 0, plays = false } = {}) {
+// Replaces the scenario. The browser's back button undoes that. `simulation` is given if only a line was added.
+async function change(text, time, { simulation = null, plays = false } = {}) {
   const mine = ++turn;
   viewer.pause();
   try {
-    const next = await patiently(simulated(text, known));
+    const next = await patiently(simulation || simulated(text, 0));
     if (mine !== turn) return;
     remember();
     history.pushState({ depth: (history.state?.depth || 0) + 1 }, "", address({ scenario: text, at: time }));
     say(null);
-    show(next, next.events_from, known > 0);
+    show(next, next.events_from, Boolean(simulation));
     stopsAt = Math.max(lastAction(), time) + IDLE;
     // An action during the start of the cluster happens at its end.
-    viewer.seek(viewer.eventAt(Math.max(time, known ? lastAction() : 0)));
+    viewer.seek(viewer.eventAt(Math.max(time, simulation ? lastAction() : 0)));
     if (plays) viewer.play();
   } catch (error) {
     say(error.message);
@@ -284,7 +299,7 @@ function menu(event, title, choices, extra) {
       isDone = true;
       inTurn(() => act(line, plays));
     };
-    openMenu(box, { title, notes, choices: choices(), more: extra }, choose, () => isDone || !wasPlaying || viewer?.play());
+    openMenu(box, { title, notes, choices: choices(), more: extra, prepare: (line) => run && prepare(line) }, choose, () => isDone || !wasPlaying || viewer?.play());
   });
 }
 

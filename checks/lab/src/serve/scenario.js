@@ -11,22 +11,25 @@ const DOWN = /^\s*down\b.*$/m;
 const verbOf = (line) => line.text.trim().split(/\s+/)[0];
 
 // Returns the scenario before a time, and whether it leaves out more than waiting. `run` has the text, and its lines with
-// their times in microseconds.
+// their times in microseconds. Expectations become waits: the story is changed now, and waiting is faster to simulate.
 export function upTo(run, time) {
   const rows = run.text.split("\n");
+  for (const line of run.lines.filter((line) => verbOf(line) === "expect")) {
+    rows[line.line - 1] = `${line.until > line.at ? `wait ${duration(line.until - line.at)}  ` : ""}# ${line.text}`;
+  }
   const isBefore = (line) => verbOf(line) !== "down" && line.at < time && (line.until <= time || !/^(wait|expect)$/.test(verbOf(line)));
   const next = run.lines.findIndex((line) => !isBefore(line));
-  if (next < 0) return { text: run.text.replace(DOWN, "").trimEnd(), isPast: false };
+  if (next < 0) return { text: rows.slice(0, run.lines.at(-1).line).join("\n"), isPast: false };
   const line = run.lines[next];
   const kept = rows.slice(0, next ? run.lines[next - 1].line : 0);
   if (line.at < time && line.until > time) kept.push(`wait ${duration(time - line.at)}`);
   return { text: kept.join("\n").trimEnd(), isPast: run.lines.slice(next).some((line) => !/^(wait|down)$/.test(verbOf(line))) };
 }
 
-// Returns the scenario with more time at its end, or `null` if it stops the cluster.
+// Returns the scenario with more time at its end, or `null` if it stops the cluster or ends with an expectation.
 export function extended(run, us) {
   const last = run.lines[run.lines.length - 1];
-  if (DOWN.test(run.text)) return null;
+  if (DOWN.test(run.text) || verbOf(last) === "expect") return null;
   if (verbOf(last) !== "wait") return `${run.text.trimEnd()}\nwait ${duration(us)}\n`;
   const rows = run.text.split("\n").slice(0, last.line - 1);
   return [...rows, `wait ${duration(last.until - last.at + us)}`, ""].join("\n");

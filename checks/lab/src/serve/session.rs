@@ -17,7 +17,7 @@ use crate::cluster::recording::{Samples, Settings};
 use crate::play::{self, Progress, end};
 use crate::report::{self, Judgements, judgements};
 use crate::run::narrator::Where;
-use crate::scenario::{Command, Scenario};
+use crate::scenario::{Command, Expect, Scenario};
 use crate::verbs::cli::On;
 use crate::verbs::supervise::{self, FOUNDED_WITHIN, Plan};
 use raftlab_judge::history::{Operation as Request, Outcome};
@@ -26,6 +26,9 @@ use raftlab_judge::journals::{self, Options};
 /// Minimum time at the end of a session in which the stage shows every heartbeat, in microseconds. The page asks for less
 /// than this ahead of what it shows.
 const RECENT_US: u64 = 10_000_000;
+
+/// Maximum number of requests and heartbeats in a session. More would take seconds, and over 100 MB.
+const WORK_MAX: u128 = 40_000;
 
 /// A played session.
 #[derive(Debug)]
@@ -148,6 +151,7 @@ pub fn play_and<T>(
 ) -> Result<(Session, T), Refused> {
     let scenario = Scenario::parse("session", text)
         .map_err(|error| Refused { line: error.line(), error: error.to_string() })?;
+    check_size(&scenario)?;
     let scratch = Scratch::create()?;
     let (initial_voters, flags) = scenario.founding()?;
     let has_load = scenario.steps.iter().any(|step| matches!(step.command, Command::Load(_)));
@@ -179,6 +183,10 @@ pub fn play_and<T>(
         }
         progress.times.push(cluster.run.now().at_us);
         play::play(&cluster, &scenario, &mut progress).await;
+        // An expectation that fails ends the scenario. A person can go on from there.
+        if progress.outcomes.last().is_some_and(|outcome| !outcome.holds) {
+            progress.times.push(cluster.run.now().at_us);
+        }
         let running: Vec<_> = cluster.running().into_iter().collect();
         let end = cluster.run.now().at_us;
         let names = scenario.steps.iter().filter_map(|step| match &step.command {
@@ -209,6 +217,30 @@ pub fn play_and<T>(
         Session { stream, lines: lines.collect(), operations, end: end - began, all_events_from, answered };
     let result = then(&scratch.0, &session, &running)?;
     Ok((session, result))
+}
+
+/// Refuses a scenario that can take too much time and memory from other people's sessions.
+fn check_size(scenario: &Scenario) -> Result<(), Refused> {
+    const HEARTBEATS_PER_SECOND: u128 = 30;
+    const UNLIMITED_RATE: u32 = 10_000;
+    let (mut rate, mut work) = (0, 0);
+    for step in &scenario.steps {
+        match &step.command {
+            Command::Load(load) => rate = load.rate.unwrap_or(UNLIMITED_RATE),
+            Command::StopLoad => rate = 0,
+            Command::Wait(time) | Command::Expect(Expect { within: time, .. }) => {
+                work += time.as_millis() * (HEARTBEATS_PER_SECOND + u128::from(rate)) / 1000;
+            }
+            Command::Measure(_) => work = WORK_MAX,
+            _ => {}
+        }
+        if work >= WORK_MAX {
+            let error =
+                "this session is too long for the web lab: go back in time, or save it and use `lab run`";
+            return Err(Refused { error: error.to_string(), line: Some(step.line) });
+        }
+    }
+    Ok(())
 }
 
 /// Describes the requests, with what is known of them at the end of the scenario.

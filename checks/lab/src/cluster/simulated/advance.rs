@@ -79,10 +79,11 @@ impl Inner {
 
     fn sample(&mut self, run: &Recording) {
         let samples = run.settings.samples;
-        if samples == Samples::None {
+        let now = self.world.now();
+        let is_new_second = now.0 % 1_000_000 < SAMPLES_EVERY_US;
+        if samples == Samples::None || (samples == Samples::Status && !is_new_second) {
             return;
         }
-        let now = self.world.now();
         for server in run.servers() {
             let numbers = self.world.server(server).and_then(|server| server.metrics(now));
             let answer = numbers.and_then(|numbers| {

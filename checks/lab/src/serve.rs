@@ -6,25 +6,25 @@
 //!
 //! | request | response |
 //! |---|---|
-//! | `GET /api/catalogue` | stories, counterexamples, rules, and the runs in `runs/` |
+//! | `GET /api/catalogue` | stories, counterexamples, rules, and the recorded runs |
 //! | `POST /api/run` | the events of a scenario |
 //! | `POST /api/page` | the same as an HTML file |
 //! | `POST /api/break` | the shortest way to break the cluster without a rule, found by the model checker |
 //! | `POST /api/follow` | the same with other steps, and what can happen next |
 //! | `POST /api/explorer` | the port of stateright's Explorer, in which a person can explore a counterexample or a session further |
 //! | `GET /api/counterexamples/NAME` | a counterexample of the gallery |
-//! | `GET /api/runs/NAME` | a run in `runs/`, finished or not |
+//! | `GET /api/runs/NAME` | a recorded run, finished or not |
 
 mod catalogue;
 pub mod search;
 pub mod session;
 
 use std::net::{AddrParseError, Ipv4Addr, SocketAddr, TcpListener};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 
-use axum::extract::{Json, Path as Name, Query, State};
+use axum::extract::{Extension, Json, Path as Name, Query, State};
 use axum::http::{StatusCode, header};
 use axum::middleware;
 use axum::response::{Html, IntoResponse, Response};
@@ -57,6 +57,9 @@ const SCENARIO_BYTES_MAX: usize = 64 << 10;
 /// Arguments of `lab serve`.
 #[derive(Clone, Debug, Args)]
 pub struct ServeArgs {
+    /// Directory of a run to open, or a directory of runs to list
+    #[arg(default_value = catalogue::RUNS)]
+    pub dir: PathBuf,
     /// Address or port to listen on
     #[arg(long, visible_alias = "port", value_name = "ADDRESS", default_value = "127.0.0.1:8000", value_parser = address)]
     pub addr: SocketAddr,
@@ -117,17 +120,25 @@ struct Break {
 ///
 /// # Errors
 ///
-/// If the address cannot be used.
+/// If the address cannot be used, or the directory has no runs.
 pub fn serve(args: &ServeArgs, console: &Console) -> Result<u8, Failure> {
+    let dir = args.dir.canonicalize().unwrap_or_else(|_| args.dir.clone());
+    if args.dir != Path::new(catalogue::RUNS) && catalogue::runs(&dir).is_empty() {
+        let dir = args.dir.display();
+        return Err(Failure::data(format!(
+            "{dir} has no run: pass a directory with a run.json, or its parent"
+        )));
+    }
     let listener = TcpListener::bind(args.addr).map_err(|error| {
         let next = SocketAddr::new(args.addr.ip(), args.addr.port().wrapping_add(1));
         Failure::io(format!("cannot listen on {}: {error}; try another port: --addr {next}", args.addr))
     })?;
     let address = listener.local_addr().unwrap_or(args.addr);
-    console.print(&format!("open    http://{address}\n"));
+    let start = if catalogue::is_run(&dir) { format!("/#run={}", catalogue::THIS) } else { String::new() };
+    console.print(&format!("open    http://{address}{start}\n"));
     console.note("Press Ctrl-C to stop");
     if !args.no_open {
-        open(&format!("http://{address}"));
+        open(&format!("http://{address}{start}"));
     }
     let access = Arc::new(Access { hosts: args.host_whitelist.clone(), ..Access::default() });
     let failed = |error: std::io::Error| Failure::io(format!("serving {address}: {error}"));
@@ -136,7 +147,7 @@ pub fn serve(args: &ServeArgs, console: &Console) -> Result<u8, Failure> {
     runtime
         .block_on(async {
             let listener = tokio::net::TcpListener::from_std(listener)?;
-            axum::serve(listener, router(access)).await
+            axum::serve(listener, router(access).layer(Extension(dir))).await
         })
         .map_err(failed)?;
     Ok(0)
@@ -166,7 +177,10 @@ fn router(access: Arc<Access>) -> axum::Router {
             "/viewer/{name}",
             get(|Name(name): Name<String>| async move { script(&viewer::MODULES, &name) }),
         )
-        .route("/api/catalogue", get(|| async { Json(catalogue::catalogue()) }))
+        .route(
+            "/api/catalogue",
+            get(|Extension(dir): Extension<PathBuf>| async move { Json(catalogue::catalogue(&dir)) }),
+        )
         .route("/api/counterexamples/{name}", get(counterexample).with_state(Arc::clone(&searches)))
         .route("/api/runs/{name}", get(run))
         .route("/api/run", post(play))
@@ -255,10 +269,13 @@ async fn run(
     State(slots): State<Slots>,
     Name(name): Name<String>,
     Query(Known { known }): Query<Known>,
+    Extension(mut dir): Extension<PathBuf>,
 ) -> Result<Json<Story>, Refused> {
     let read = move || {
-        // The name must not lead out of the directory.
-        let dir = Path::new(catalogue::RUNS).join(Path::new(&name).file_name().unwrap_or_default());
+        if !catalogue::is_run(&dir) {
+            // The name must not lead out of the directory.
+            dir.push(Path::new(&name).file_name().unwrap_or_default());
+        }
         let mut stream = report::story(&dir)?;
         let events_from = known.min(stream.events.len());
         stream.events.drain(..events_from);

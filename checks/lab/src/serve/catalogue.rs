@@ -12,11 +12,14 @@ use crate::run::files::RunDocument;
 use crate::scenario::Scenario;
 use crate::scenario::library::SCENARIOS;
 
-/// Directory of the runs.
+/// Name of the run, if the lab serves the directory of only one.
+pub const THIS: &str = "this";
+
+/// Default directory of the runs.
 pub const RUNS: &str = "runs";
 
 /// Maximum number of runs that are listed, the newest ones.
-const RUNS_MAX: usize = 20;
+const RUNS_MAX: usize = 50;
 
 /// Scenarios that are not listed: they measure for minutes, which is too long in a browser.
 const LONG: [&str; 2] = ["demo", "reads"];
@@ -59,16 +62,17 @@ struct About {
     code: Option<Code>,
 }
 
+/// A run in a directory.
 #[derive(Debug, Serialize)]
-struct RecordedRun {
+pub struct RecordedRun {
     name: String,
     title: String,
     verdict: String,
     is_running: bool,
 }
 
-/// Returns the catalogue. Recorded runs come with the newest first.
-pub fn catalogue() -> Catalogue {
+/// Returns the catalogue, with the runs in `dir`.
+pub fn catalogue(dir: &Path) -> Catalogue {
     let short = SCENARIOS.iter().filter(|(name, _)| !LONG.contains(name));
     let stories = short.filter_map(|(name, text)| {
         let about = Scenario::parse(name, text).ok()?.about;
@@ -94,12 +98,21 @@ pub fn catalogue() -> Catalogue {
         stories: stories.collect(),
         counterexamples: examples.collect(),
         rules: rules.collect(),
-        runs: runs(),
+        runs: runs(dir),
     }
 }
 
-fn runs() -> Vec<RecordedRun> {
-    let entries = fs::read_dir(RUNS).into_iter().flatten().flatten();
+/// Returns whether this is the directory of one run.
+pub fn is_run(dir: &Path) -> bool {
+    dir.join("run.json").exists()
+}
+
+/// Returns the runs in a directory, the newest first.
+pub fn runs(dir: &Path) -> Vec<RecordedRun> {
+    if let Some(run) = recorded(dir) {
+        return vec![RecordedRun { name: THIS.to_string(), ..run }];
+    }
+    let entries = fs::read_dir(dir).into_iter().flatten().flatten();
     let mut dirs: Vec<_> =
         entries.filter(|entry| entry.file_name() != "latest").map(|entry| entry.path()).collect();
     // The names start with the time.

@@ -41,7 +41,7 @@ export function address(parts) {
 // Returns the start of a run from its name: `20261222T020346Z-election-15729`.
 function startText(name) {
   const parts = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z/.exec(name);
-  return parts ? new Date(Date.UTC(parts[1], parts[2] - 1, ...parts.slice(3))).toLocaleString() : name;
+  return parts ? new Date(Date.UTC(parts[1], parts[2] - 1, ...parts.slice(3))).toLocaleString() : "";
 }
 
 const card = (target, title, text) => html("li", {}, html("a", { href: target }, html("strong", {}, title), html("span", {}, text)));

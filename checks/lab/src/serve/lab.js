@@ -470,7 +470,7 @@ function openRecording(stream, mine, { strip = [], live = false, from = null } =
   find("#tools").hidden = true;
   find("#disabled").hidden = !strip.length;
   find("#disabled").replaceChildren(...strip);
-  headOf(stream);
+  headOf(stream, !live && !from);
   view(stream, { live, isTall: true, headline: false, ...(from?.path && { onServerClick: branch }) });
   if (!live && !location.hash.includes("at=")) {
     viewer.seek(viewer.opening);
@@ -479,13 +479,15 @@ function openRecording(stream, mine, { strip = [], live = false, from = null } =
 }
 
 // Shows the title and the results of a recording.
-function headOf({ title, summary = [], about = "" }) {
+function headOf({ title, summary = [], about = "", verdict }, hasVerdict = false) {
   const [headline, ...results] = summary;
+  if (hasVerdict) results.unshift(`${verdict.name}${verdict.text && `: ${verdict.text}`}.`);
   const isStory = catalogue.stories.some((known) => known.name === title);
   head(headline || title, plainText(results.join(" ")), plainText(about), isStory ? `lab run ${title}` : "");
 }
 
 async function openRun(name, mine) {
+  catalogue = await fetchCatalogue();
   const live = catalogue.runs.some((known) => known.name === name && known.is_running);
   const { stream } = await fetchRun(name, 0);
   openRecording(stream, mine, { live });
@@ -494,6 +496,8 @@ async function openRun(name, mine) {
     await new Promise((done) => setTimeout(done, 1000));
     const part = await fetchRun(name, known);
     if (mine !== turn) return;
+    // Every answer has all faults and curves.
+    viewer.cut(known);
     viewer.append(part.stream);
     known += part.stream.events.length;
     // The folded text stays open until the results change.

@@ -15,7 +15,7 @@
 //! | `GET /api/counterexamples/NAME` | a counterexample of the gallery |
 //! | `GET /api/runs/NAME` | a recorded run, finished or not |
 
-mod catalogue;
+pub mod catalogue;
 pub mod search;
 pub mod session;
 
@@ -91,7 +91,7 @@ struct Play {
     known: usize,
     /// [`Played::detail`] of these events.
     #[serde(default)]
-    detail: String,
+    detail: u64,
 }
 
 #[derive(Debug, Serialize)]
@@ -99,8 +99,8 @@ struct Played {
     stream: Stream,
     /// Number of events that are left out, because the page has them.
     events_from: usize,
-    /// Level of detail, as an opaque text. If it changes, the events on the page are no longer valid.
-    detail: String,
+    /// Time from which every step is an event. If it changes, the events on the page are no longer valid.
+    detail: u64,
     lines: Vec<PlayedStep>,
     operations: Vec<Operation>,
     /// End of the scenario, in microseconds since its start.
@@ -223,9 +223,8 @@ async fn compute<T: Send + 'static>(
 
 async fn play(State(slots): State<Slots>, Json(request): Json<Play>) -> Result<Response, Refused> {
     let work = move || {
-        let Session { mut stream, lines, operations, end, all_events_from, .. } =
+        let Session { mut stream, lines, operations, end, all_events_from: detail, .. } =
             session::play(&request.scenario, Purpose::Stage)?;
-        let detail = format!("{all_events_from:?} {}", stream.notes.len());
         let events_from = if detail == request.detail { request.known.min(stream.events.len()) } else { 0 };
         stream.events.drain(..events_from);
         // Unlike `Json`, this shares the viewer's serializer, which is optimized in every build.

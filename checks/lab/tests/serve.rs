@@ -3,14 +3,20 @@
 use std::io::{Read, Write};
 use std::net::TcpStream;
 
-use raftlab_lab::scenario::{Command, library};
+use raftlab_lab::scenario::{Command, Scenario};
+use raftlab_lab::serve::catalogue::catalogue;
 use raftlab_lab::serve::search::{explorer, from};
 use raftlab_lab::serve::session::{Purpose, play};
 
+/// The web lab reduces the load of its stories. Their expectations must still hold.
 #[test]
 fn a_story_plays_to_its_end() {
-    for name in ["truncated", "added"] {
-        let scenario = library::find(name).expect("a built-in scenario");
+    let catalogue = serde_json::to_value(catalogue("no runs".as_ref())).expect("plain data");
+    for story in catalogue["stories"].as_array().expect("stories") {
+        let (name, text) = (&story["name"], story["scenario"].as_str().expect("a scenario"));
+        // This line is reached only if the last expectation holds.
+        let text = text.replace("\ndown", "\nwait 1ms");
+        let scenario = Scenario::parse("story", &text).expect("a valid scenario");
         let steps = scenario.steps.iter().filter(|step| step.command != Command::Down).count();
         let session = play(&scenario.to_string(), Purpose::Stage).expect("it can be played");
         assert_eq!(session.lines.len(), steps, "{name} ends after {:?}", session.lines.last());

@@ -24,6 +24,9 @@ const RUNS_MAX: usize = 50;
 /// Scenarios that are not listed: they measure for minutes, which is too long in a browser.
 const LONG: [&str; 2] = ["demo", "reads"];
 
+/// Requests per second in a story. Every click simulates all earlier requests again, and the stage leaves them out anyway.
+const RATE: u32 = 20;
+
 /// Everything that a person can open in the web lab.
 #[derive(Debug, Serialize)]
 pub struct Catalogue {
@@ -38,7 +41,7 @@ struct Story {
     name: &'static str,
     title: String,
     about: String,
-    scenario: &'static str,
+    scenario: String,
 }
 
 #[derive(Debug, Serialize)]
@@ -77,7 +80,12 @@ pub fn catalogue(dir: &Path) -> Catalogue {
     let stories = short.filter_map(|(name, text)| {
         let about = Scenario::parse(name, text).ok()?.about;
         let (title, rest) = about.split_once("\n\n").unwrap_or((&about, ""));
-        Some(Story { name, title: title.replace('\n', " "), about: rest.replace('\n', " "), scenario: text })
+        Some(Story {
+            name,
+            title: title.replace('\n', " "),
+            about: rest.replace('\n', " "),
+            scenario: lighter(text),
+        })
     });
     let examples = gallery::all().map(|own| Example {
         name: own.name,
@@ -100,6 +108,18 @@ pub fn catalogue(dir: &Path) -> Catalogue {
         rules: rules.collect(),
         runs: runs(dir),
     }
+}
+
+/// Returns a scenario with fewer requests per second.
+fn lighter(text: &str) -> String {
+    let line = |line: &str| match line.rsplit_once(" rate ") {
+        Some((load, rate)) if load.starts_with("load ") => {
+            format!("{load} rate {RATE}  # {rate} outside the web lab\n")
+        }
+        // Logs grow more slowly now.
+        _ => line.replace("--snapshot-count 200", "--snapshot-count 20") + "\n",
+    };
+    text.lines().map(line).collect()
 }
 
 /// Returns whether this is the directory of one run.

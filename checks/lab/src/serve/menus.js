@@ -45,7 +45,7 @@ export function messageChoices({ from, to }, place) {
 }
 
 // Opens a menu beside a box, inside the window. `choose` gets a line; `closed` is called in any case. `prepare`
-// gets the line on which the pointer or the focus rests.
+// gets the line on which the pointer rests.
 export function openMenu(anchor, { title, notes, choices, more = [], prepare }, choose, closed) {
   let resting = 0;
   const point = (line) => () => {
@@ -57,7 +57,7 @@ export function openMenu(anchor, { title, notes, choices, more = [], prepare }, 
     menu.hidePopover();
     action();
   };
-  const item = ([label, line, about]) => html("button", { type: "button", title: `${about}\n${line}`, "data-line": line, onpointerenter: point(line), onfocus: point(line), onclick: pick(() => choose(line)) }, label);
+  const item = ([label, line, about]) => html("button", { type: "button", title: `${about}\n${line}`, "data-line": line, onpointerenter: point(line), onclick: pick(() => choose(line)) }, label);
   const extra = ([label, action]) => html("button", { type: "button", onclick: pick(action) }, label);
   const menu = html("div", { class: "menu", popover: "auto", role: "dialog", "aria-label": title },
     html("h2", {}, title), notes.filter(Boolean).map((note) => html("p", {}, note)), html("div", {}, choices.map(item), more.map(extra)));

@@ -27,6 +27,9 @@ use raftlab_judge::journals::{self, Options};
 /// than this ahead of what it shows.
 const RECENT_US: u64 = 10_000_000;
 
+/// Time after the end of every session, in microseconds. JavaScript can represent it exactly.
+const NEVER_US: u64 = 1 << 50;
+
 /// Maximum number of requests and heartbeats in a session. More would take seconds, and over 100 MB.
 const WORK_MAX: u128 = 40_000;
 
@@ -41,8 +44,8 @@ pub struct Session {
     pub operations: Vec<Operation>,
     /// End of the scenario, in microseconds since its start.
     pub end: u64,
-    /// Time from which the stage shows every step, on the clock of the run. `None` under load: they are too many.
-    pub all_events_from: Option<u64>,
+    /// Time from which the stage shows every step, on the clock of the run. Under load, it never comes.
+    pub all_events_from: u64,
     /// Names of the requests that had ended for their clients by the end of the scenario, with a response or with an
     /// unknown outcome.
     answered: BTreeSet<String>,
@@ -117,7 +120,8 @@ impl Drop for Scratch {
 pub fn play(text: &str, purpose: Purpose) -> Result<Session, Refused> {
     let (session, (mut stream, requests)) = play_and(text, purpose, |dir, session, _| {
         let judgements = if purpose == Purpose::Stage {
-            let options = Options { all_events_from: session.all_events_from, ..judgements::options(dir)? };
+            let options =
+                Options { all_events_from: Some(session.all_events_from), ..judgements::options(dir)? };
             let replayed = journals::validate(&judgements::journals(dir), &options);
             Judgements { validation: Some(judgements::validation(replayed)), ..Judgements::default() }
         } else {
@@ -212,7 +216,7 @@ pub fn play_and<T>(
     });
     let (stream, operations) = (Stream::default(), Vec::new());
     // This time changes rarely, because the page then needs all events again.
-    let all_events_from = (!has_load).then(|| (end / RECENT_US).saturating_sub(1) * RECENT_US);
+    let all_events_from = if has_load { NEVER_US } else { (end / RECENT_US).saturating_sub(1) * RECENT_US };
     let session =
         Session { stream, lines: lines.collect(), operations, end: end - began, all_events_from, answered };
     let result = then(&scratch.0, &session, &running)?;

@@ -71,7 +71,7 @@ pub struct ServeArgs {
     pub no_open: bool,
 }
 
-/// Semaphore that limits simulations, or searches, to one per processor.
+/// Semaphore that limits how many simulations, or searches, run at a time.
 type Slots = Arc<Semaphore>;
 
 /// Response to a request that failed.
@@ -165,9 +165,9 @@ fn open(address: &str) {
 }
 
 fn router(access: Arc<Access>) -> axum::Router {
-    let slots = || Arc::new(Semaphore::new(std::thread::available_parallelism().map_or(1, usize::from)));
-    // Searches take seconds. Clicks must not wait for them.
-    let searches = slots();
+    let slots = Arc::new(Semaphore::new(std::thread::available_parallelism().map_or(1, usize::from)));
+    // Searches take seconds and much memory: one runs at a time, and clicks do not wait for it.
+    let searches = Arc::new(Semaphore::new(1));
     axum::Router::new()
         .route("/", get(|| async { Html(PAGE) }))
         .route("/lab.css", get(|| async { text("text/css", STYLE) }))
@@ -181,7 +181,7 @@ fn router(access: Arc<Access>) -> axum::Router {
             "/api/catalogue",
             get(|Extension(dir): Extension<PathBuf>| async move { Json(catalogue::catalogue(&dir)) }),
         )
-        .route("/api/counterexamples/{name}", get(counterexample).with_state(Arc::clone(&searches)))
+        .route("/api/counterexamples/{name}", get(counterexample))
         .route("/api/runs/{name}", get(run))
         .route("/api/run", post(play))
         .route("/api/page", post(page))
@@ -190,7 +190,7 @@ fn router(access: Arc<Access>) -> axum::Router {
         .route("/api/explorer", post(explorer))
         .layer(middleware::from_fn_with_state(access, guard::check))
         .layer(axum::extract::DefaultBodyLimit::max(SCENARIO_BYTES_MAX))
-        .with_state(slots())
+        .with_state(slots)
 }
 
 fn text(kind: &'static str, text: impl IntoResponse) -> Response {
@@ -216,8 +216,9 @@ async fn compute<T: Send + 'static>(
     slots: Slots,
     work: impl FnOnce() -> Result<T, Refused> + Send + 'static,
 ) -> Result<T, Refused> {
-    let _slot = slots.acquire().await;
-    let done = tokio::task::spawn_blocking(work).await;
+    let slot = slots.acquire_owned().await;
+    // The work goes on if the browser gives up, so it keeps the slot.
+    let done = tokio::task::spawn_blocking(move || (work(), slot).0).await;
     done.unwrap_or_else(|error| Err(Refused { error: error.to_string(), line: None }))
 }
 

@@ -3,9 +3,10 @@
 use std::io::{Read, Write};
 use std::net::TcpStream;
 
+use raftlab_check::gallery;
 use raftlab_lab::scenario::{Command, Scenario};
 use raftlab_lab::serve::catalogue::catalogue;
-use raftlab_lab::serve::search::{explorer, from};
+use raftlab_lab::serve::search::{counterexample, explorer, from};
 use raftlab_lab::serve::session::{Purpose, play};
 
 /// The web lab reduces the load of its stories. Their expectations must still hold.
@@ -123,4 +124,12 @@ fn a_failed_expectation_is_the_last_line_of_a_session() {
 fn a_session_that_is_too_long_is_refused() {
     let refused = play("up 1\nwait 30m\n", Purpose::Stage).map(drop).expect_err("it is refused");
     assert!(format!("{refused:?}").contains("too long"), "{refused:?}");
+}
+
+#[test]
+fn every_counterexample_opens() {
+    for name in gallery::all().map(|own| own.name) {
+        let text = counterexample(name).expect(name).text;
+        assert!(text.contains("is violated after"), "{name}: {text}");
+    }
 }

@@ -414,9 +414,8 @@ async function openSearch({ scenario, break: rule }, mine) {
   tick();
   const tell = (found) => {
     if (mine !== turn) return;
-    const effort = `${found.states.toLocaleString("en")} states in ${found.seconds.toFixed(1)} s`;
-    const result = [`${found.text[0].toUpperCase()}${found.text.slice(1)}. The checker explored ${effort}.`, tool("Back to the cluster", () => history.back())];
-    if (!found.found) return void say(...result);
+    const effort = ` The checker explored ${found.states.toLocaleString("en")} states in ${found.seconds.toFixed(1)} s.`;
+    const result = [`${found.text[0].toUpperCase()}${found.text.slice(1)}.${found.states ? effort : ""}`, tool("Back to the cluster", () => history.back())];
     openRecording(found.stream, mine, { strip: result, from: { scenario, rule, path: found.path } });
   };
   // Actions need not wait for the search.

@@ -12,6 +12,7 @@ use raftlab_check::render::{Headline, Options, events};
 use raftlab_check::search::{Plan, search};
 use raftlab_check::story::Story;
 use raftlab_check::stream::{self, Stream, Verdict};
+use raftlab_check::trace::Trace;
 use raftlab_core::Features;
 use raftlab_judge::journals::{self, make_story_readable};
 use raftlab_model::{Action, Bounds, Event, Server, Setup, at, label, node};
@@ -24,17 +25,21 @@ use crate::report::judgements;
 /// Maximum time of a search.
 const LASTS_MAX: Duration = Duration::from_secs(30);
 
+/// Maximum size of the tables of a search. Figure 8 needs more than 64 MiB.
+const BYTES_MAX: u64 = 256 << 20;
+
+/// Name and text of each trace in the gallery. Some of them take minutes to find again.
+const TRACES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/traces.rs"));
+
 /// Result of a search.
 #[derive(Debug, Serialize)]
 pub struct SearchResult {
-    found: bool,
-    /// Number of explored states.
+    /// Number of explored states: 0 if there was no search.
     states: u64,
     seconds: f64,
     /// Result in words.
     pub text: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    stream: Option<Stream>,
+    stream: Stream,
     /// Path of the last state in stateright's Explorer.
     #[serde(skip_serializing_if = "Option::is_none")]
     path: Option<String>,
@@ -88,14 +93,17 @@ pub fn explorer(scenario: &str, rule: &str) -> Result<u16, Refused> {
     Ok(port)
 }
 
-/// Searches for a counterexample of the gallery again, from the start of a new cluster.
+/// Replays a counterexample of the gallery, which starts with a new cluster.
 ///
 /// # Errors
 ///
 /// If there is none with this name.
 pub fn counterexample(name: &str) -> Result<SearchResult, Refused> {
     let counterexample = named(name)?;
-    find(counterexample, counterexample.setup())
+    let text = TRACES.iter().find(|(name, _)| *name == counterexample.name).map_or("", |(_, text)| text);
+    let invalid = |error| Failure::internal(format!("{name}.trace: {error}"));
+    let trace = Trace::parse(text).map_err(invalid)?;
+    Ok(found(counterexample, counterexample.setup(), &trace.replay().map_err(invalid)?, &trace.why))
 }
 
 /// Searches for a violation without this rule, from the state of the servers at the end of a scenario. Messages on
@@ -107,17 +115,35 @@ pub fn counterexample(name: &str) -> Result<SearchResult, Refused> {
 /// If there is no counterexample for the rule, or the scenario cannot be played.
 pub fn from(scenario: &str, rule: &str) -> Result<SearchResult, Refused> {
     let counterexample = named(rule)?;
-    let result = find(counterexample, on_stage(scenario, counterexample.setup())?)?;
-    if result.found {
-        return Ok(result);
+    let in_new_cluster = |why: &str| {
+        let new = self::counterexample(rule)?;
+        // The path does not start on the stage.
+        Ok::<_, Refused>(SearchResult {
+            text: format!("{why}. In a new cluster, {}", new.text),
+            path: None,
+            ..new
+        })
+    };
+    if counterexample.bounds().max_resends > 0 {
+        return in_new_cluster("the checker cannot continue the client sessions of this cluster");
     }
-    let new = find(counterexample, counterexample.setup())?;
-    if !new.found {
-        return Ok(result);
-    }
-    let text = format!("{}. In a new cluster, {}", result.text, new.text);
-    // The path does not start on the stage.
-    Ok(SearchResult { text, path: None, ..new })
+    let setup = on_stage(scenario, counterexample.setup())?;
+    let plan = Plan { timeout: Some(LASTS_MAX), max_memory: Some(BYTES_MAX), ..Plan::default() };
+    let began = Instant::now();
+    let outcome = search(counterexample.name, setup.clone(), &plan, &|_| ());
+    let outcome = outcome.map_err(|error| Refused { error: error.to_string(), line: None })?;
+    let seconds = began.elapsed().as_secs_f64();
+    let result = match (&outcome.violation, outcome.limit) {
+        (Some(violation), _) => found(counterexample, setup, &violation.story, &violation.why),
+        (None, None) => in_new_cluster(&format!(
+            "“{}” holds in every state within these limits",
+            counterexample.property
+        ))?,
+        (None, Some(_)) => {
+            in_new_cluster("the search from this cluster reached its limit of time or memory")?
+        }
+    };
+    Ok(SearchResult { states: outcome.progress.states, seconds, ..result })
 }
 
 /// Takes the steps of a path in stateright's Explorer, which begins like that of [`explorer`].
@@ -185,27 +211,13 @@ fn named(name: &str) -> Result<&'static Counterexample, Refused> {
     gallery::named(name).ok_or_else(|| Refused { error: unknown("rule", name, known), line: None })
 }
 
-fn find(counterexample: &Counterexample, setup: Setup) -> Result<SearchResult, Refused> {
-    let plan = Plan { timeout: Some(LASTS_MAX), ..Plan::default() };
-    let began = Instant::now();
-    let outcome = search(counterexample.name, setup.clone(), &plan, &|_| ());
-    let outcome = outcome.map_err(|error| Refused { error: error.to_string(), line: None })?;
-    let seconds = began.elapsed().as_secs_f64();
-    let violation = outcome.violation.as_ref();
-    let stream = violation.map(|found| stream(counterexample, &found.story, Some(&found.why)));
-    let text = match (&stream, outcome.limit) {
-        (Some(stream), _) => {
-            format!("“{}” is violated after {} steps", counterexample.property, stream.events.len())
-        }
-        (None, None) => format!("“{}” holds in every state within these limits", counterexample.property),
-        (None, Some(_)) => format!("nothing found in {} s", LASTS_MAX.as_secs()),
-    };
-    let path = violation.and_then(|violation| {
-        let model = explore::model(setup);
-        let labels: Vec<_> = violation.story.steps.iter().map(|step| label(&step.action)).collect();
-        explore::path(&model, &labels.iter().map(String::as_str).collect::<Vec<_>>()).ok()
-    });
-    Ok(SearchResult { found: stream.is_some(), states: outcome.progress.states, seconds, text, stream, path })
+/// Describes an execution that ends with a violation.
+fn found(counterexample: &Counterexample, setup: Setup, story: &Story, why: &str) -> SearchResult {
+    let text = format!("“{}” is violated after {} steps", counterexample.property, story.steps.len());
+    let labels: Vec<_> = story.steps.iter().map(|step| label(&step.action)).collect();
+    let path =
+        explore::path(&explore::model(setup), &labels.iter().map(String::as_str).collect::<Vec<_>>()).ok();
+    SearchResult { states: 0, seconds: 0.0, text, stream: stream(counterexample, story, Some(why)), path }
 }
 
 /// Returns the events of an execution. `why` describes the violation in its last state, if there is one.

@@ -31,7 +31,7 @@ const RECENT_US: u64 = 10_000_000;
 const NEVER_US: u64 = 1 << 50;
 
 /// Maximum number of requests and heartbeats in a session. More would take seconds, and over 100 MB.
-const WORK_MAX: u128 = 40_000;
+const WORK_MAX: u128 = 30_000;
 
 /// A played session.
 #[derive(Debug)]

@@ -202,7 +202,8 @@ const lastAction = () => run.lines.findLast((line) => !/^\s*wait/.test(line.text
 
 // Adds time at the end while the film plays.
 async function more() {
-  if (run.isExtending) return;
+  // The server leaves out heartbeats that are long before the end. So the end must stay near the stage.
+  if (run.isExtending || (run.end - now() > AHEAD / 2 && viewer.moment < viewer.length)) return;
   const text = extended(run, AHEAD);
   const isIdle = run.end >= stopsAt;
   if (!text || isIdle) {
@@ -370,7 +371,7 @@ const allRules = () => [
 const ruleNamed = (name) => allRules().find((rule) => rule.name === name);
 const isSearchable = (name) => catalogue.counterexamples.some((one) => one.name === name);
 
-function openRules(search = "") {
+function openRules(query = "") {
   const [dialog, input, list] = [find("#rules"), find("#rules input"), find("#rules ul")];
   const item = ({ name, section, statement, consequence, code, is_simulated: isSimulated }) => html("li", {},
     html("p", {}, html("b", {}, statement), ` ${plainText(section)}`), html("p", {}, `Without it: ${consequence}`),
@@ -379,14 +380,14 @@ function openRules(search = "") {
       dialog.close();
       inTurn(() => (isSimulated ? change(withoutRule(run.text, name), now()) : search(name)));
     }),
-    isSearchable(name) && html("a", { href: address({ counterexample: name }), onclick: () => dialog.close() }, "Watch what happens without it"));
+    isSearchable(name) && html("a", { href: address({ counterexample: name }), onclick: () => dialog.close() }, "Watch what goes wrong"));
   const draw = () => {
     const words = input.value.toLowerCase().split(/\s+/);
     const found = allRules().filter(({ code, ...rule }) => words.every((word) => Object.values(rule).join(" ").toLowerCase().includes(word)));
     list.replaceChildren(...(found.length ? found.map(item) : [html("li", {}, "No rule has these words.")]));
   };
   input.oninput = draw;
-  input.value = search;
+  input.value = query;
   draw();
   dialog.showModal();
 }

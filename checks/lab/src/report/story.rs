@@ -71,7 +71,8 @@ pub fn stream(told: &Told) -> Stream {
     let starts = events.iter().take_while(|event| event.kind == Kind::Restart).count();
     initial.extend(events.drain(..starts).flat_map(|event| event.after));
     let (summary, says) = (summary(told), told.verdict.says.as_str());
-    let others = says.strip_prefix(summary[0].as_str()).map(|others| others.trim_start_matches("; also: "));
+    let others =
+        says.strip_prefix(summary[0].as_str()).map(|others| others.trim_start_matches("; also failed: "));
     let mut stream = Stream {
         schema: stream::SCHEMA.to_string(),
         title: title(told),
@@ -178,7 +179,9 @@ fn comment(told: &Told) -> (String, String) {
 fn summary(told: &Told) -> Vec<String> {
     let (headline, _) = comment(told);
     let headline = match (&*headline, told.verdict.verdict) {
-        ("", Verdict::Violated) => told.verdict.says.split("; also: ").next().unwrap_or_default().to_string(),
+        ("", Verdict::Violated) => {
+            told.verdict.says.split("; also failed: ").next().unwrap_or_default().to_string()
+        }
         ("", _) => title(told),
         _ => headline,
     };

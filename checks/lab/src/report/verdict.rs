@@ -126,7 +126,7 @@ impl LiveVerdict {
             [only] => text(only),
             [first, others @ ..] => {
                 let others: Vec<&str> = others.iter().map(|own| own.violation()).collect();
-                format!("{}; also: {}", text(first), others.join(", "))
+                format!("{}; also failed: {}", text(first), others.join(", "))
             }
         };
         LiveVerdict { verdict, exit, says, reasons }

@@ -86,6 +86,9 @@ pub fn chaos(args: &ChaosArgs, common: &Common, console: &Console) -> Result<u8,
     if args.words == ["status"] {
         return talk(&args.which, &Request::Status, common, console);
     }
+    if args.words[0] == "status" || args.words.iter().any(|word| word == "--dir") {
+        return Err(Failure::usage("options must come first, as in `lab chaos --dir DIR status`"));
+    }
     let command = command(&args.words.join(" "), Group::Fault, "lab chaos")?;
     talk(&args.which, &Request::Execute(command), common, console)
 }

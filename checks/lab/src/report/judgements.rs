@@ -26,6 +26,9 @@ use raftlab_judge::linearizable::{self, Limits, Verdict as Order};
 /// File with the injected faults, and how often each fired after its injection.
 pub const DECLARED: &str = "declared.json";
 
+/// File that exists if the recordings of a run were deleted. It has the reason.
+pub const DELETED: &str = "deleted.txt";
+
 /// Checks the run in a directory. A missing file is not checked, and the report says so.
 ///
 /// # Errors
@@ -67,8 +70,11 @@ fn declared(dir: &Path) -> Result<Option<Vec<FaultCount>>, Failure> {
 ///
 /// # Errors
 ///
-/// Returns an error if `faults.jsonl` is missing or cannot be read.
+/// Returns an error if `faults.jsonl` is missing or cannot be read, or the journals were deleted.
 pub fn options(dir: &Path) -> Result<Options, Failure> {
+    if let Ok(why) = fs::read_to_string(dir.join(DELETED)) {
+        return Err(Failure::data(format!("{}: {why}", dir.display())));
+    }
     let path = dir.join("faults.jsonl");
     let text = fs::read_to_string(&path).map_err(|error| match error.kind() {
         ErrorKind::NotFound => Failure::data(format!(

@@ -1,6 +1,7 @@
 //! `lab clean`: deletes old runs.
 
 use std::fs;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -72,11 +73,12 @@ fn is_running(run: &Path) -> bool {
 }
 
 /// Returns the total size of all files in a directory, in bytes.
-fn size(dir: &Path) -> u64 {
+pub(super) fn size(dir: &Path) -> u64 {
     let entries = fs::read_dir(dir).into_iter().flatten().flatten();
     let sizes = entries.map(|entry| match entry.metadata() {
         Ok(data) if data.is_dir() => size(&entry.path()),
-        Ok(data) => data.len(),
+        // Logs of servers have holes.
+        Ok(data) => data.len().min(data.blocks() * 512),
         Err(_) => 0,
     });
     sizes.sum()

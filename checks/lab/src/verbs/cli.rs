@@ -30,7 +30,7 @@ pub struct RunOptions {
     /// Write no journals: saves disk space, but the servers cannot be checked
     #[arg(long)]
     pub no_record: bool,
-    /// Keep the servers' data directories, even if nothing went wrong (real processes only)
+    /// Keep the servers' data directories, and recordings above 20 MB, even if nothing went wrong (real processes only)
     #[arg(long)]
     pub keep_data: bool,
     /// Additional flags for each server, such as `-- --read-mode lease`: see `lab node --help`

@@ -13,6 +13,7 @@ use raftlab_node::journal;
 use raftlab_node::peers::server_name;
 use rayon::prelude::*;
 
+use super::clean::size;
 use super::cli::{On, RunOptions};
 use super::supervise::{self, Plan};
 use crate::cluster::Cluster;
@@ -21,6 +22,7 @@ use crate::cluster::processes::hashicorp::{self, Hashicorp};
 use crate::cluster::processes::outside;
 use crate::cluster::recording::{JOURNALS, Samples, Settings};
 use crate::play::end::Ended;
+use crate::report::judgements::DELETED;
 use crate::run::narrator::Where;
 use crate::run::seed::draw_seed;
 use crate::scenario::{Command, Scenario};
@@ -28,6 +30,9 @@ use crate::scenario::{Command, Scenario};
 /// Total size of a run's journals in bytes above which they are compressed. A report has every event only if the journals
 /// are small, so those stay as they are.
 const JOURNAL_BYTES_MAX: u64 = 4_000_000;
+
+/// Maximum size of a live run in which nothing went wrong, in bytes.
+const RUN_BYTES_MAX: u64 = 20_000_000;
 
 /// A run that a command has prepared, but not yet started.
 #[derive(Clone, Debug)]
@@ -134,6 +139,7 @@ impl Start {
         let rerun = format!("{command} --seed {seed}");
         flags.extend(options.flags.iter().cloned());
         let greeting = if scenario.is_some() { where_it_is } else { first_steps };
+        let has_scenario = scenario.is_some();
         let is_recorded = !options.no_record;
         let settings =
             Settings { command, seed, initial_voters, flags, is_recorded, samples: Samples::All, scenario };
@@ -144,7 +150,12 @@ impl Start {
         }
         if on != On::Sim {
             let is_good = ended.as_ref().is_ok_and(|ended| ended.exit == exit::OK);
-            tidy(&dir, options.keep_data || !is_good);
+            let is_kept = options.keep_data || !is_good;
+            tidy(&dir, is_kept);
+            if on == On::Udp && !is_kept && size(&dir) > RUN_BYTES_MAX {
+                // If that fails, the run only takes more space.
+                let _ = delete_recordings(&dir, has_scenario);
+            }
         }
         Ok((ended?, rerun))
     }
@@ -158,6 +169,17 @@ fn compress_journals(dir: &Path) {
         // If that fails, the run only takes more space.
         files.par_iter().for_each(|(path, _)| _ = journal::compress(path));
     }
+}
+
+/// Deletes the journals and the history of a run that was checked. The history of a scenario stays: `lab compare` reads it.
+fn delete_recordings(run: &Path, has_scenario: bool) -> io::Result<()> {
+    let why = "the run took more than 20 MB, so its recordings were deleted after the check. Its report is index.html. \
+               To keep them, start a run with --keep-data";
+    fs::write(run.join(DELETED), why)?;
+    for journal in fs::read_dir(run.join(JOURNALS))? {
+        fs::remove_file(journal?.path())?;
+    }
+    if has_scenario { Ok(()) } else { fs::remove_file(run.join("history.jsonl")) }
 }
 
 /// Deletes the data directories of the servers, or frees the space that their logs have only reserved.

@@ -6,25 +6,25 @@
 //!
 //! | request | response |
 //! |---|---|
-//! | `GET /api/catalogue` | stories, counterexamples, rules, and the runs in `runs/` |
+//! | `GET /api/catalogue` | stories, counterexamples, rules, and the recorded runs |
 //! | `POST /api/run` | the events of a scenario |
 //! | `POST /api/page` | the same as an HTML file |
 //! | `POST /api/break` | the shortest way to break the cluster without a rule, found by the model checker |
 //! | `POST /api/follow` | the same with other steps, and what can happen next |
 //! | `POST /api/explorer` | the port of stateright's Explorer, in which a person can explore a counterexample or a session further |
 //! | `GET /api/counterexamples/NAME` | a counterexample of the gallery |
-//! | `GET /api/runs/NAME` | a run in `runs/`, finished or not |
+//! | `GET /api/runs/NAME` | a recorded run, finished or not |
 
-mod catalogue;
+pub mod catalogue;
 pub mod search;
 pub mod session;
 
 use std::net::{AddrParseError, Ipv4Addr, SocketAddr, TcpListener};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 
-use axum::extract::{Json, Path as Name, Query, State};
+use axum::extract::{Extension, Json, Path as Name, Query, State};
 use axum::http::{StatusCode, header};
 use axum::middleware;
 use axum::response::{Html, IntoResponse, Response};
@@ -57,6 +57,9 @@ const SCENARIO_BYTES_MAX: usize = 64 << 10;
 /// Arguments of `lab serve`.
 #[derive(Clone, Debug, Args)]
 pub struct ServeArgs {
+    /// Directory of a run to open, or a directory of runs to list
+    #[arg(default_value = catalogue::RUNS)]
+    pub dir: PathBuf,
     /// Address or port to listen on
     #[arg(long, visible_alias = "port", value_name = "ADDRESS", default_value = "127.0.0.1:8000", value_parser = address)]
     pub addr: SocketAddr,
@@ -68,7 +71,7 @@ pub struct ServeArgs {
     pub no_open: bool,
 }
 
-/// Semaphore that limits simulations and searches to one per processor.
+/// Semaphore that limits how many simulations, or searches, run at a time.
 type Slots = Arc<Semaphore>;
 
 /// Response to a request that failed.
@@ -86,6 +89,9 @@ struct Play {
     /// Number of events that the page has already.
     #[serde(default)]
     known: usize,
+    /// [`Played::detail`] of these events.
+    #[serde(default)]
+    detail: u64,
 }
 
 #[derive(Debug, Serialize)]
@@ -93,6 +99,8 @@ struct Played {
     stream: Stream,
     /// Number of events that are left out, because the page has them.
     events_from: usize,
+    /// Time from which every step is an event. If it changes, the events on the page are no longer valid.
+    detail: u64,
     lines: Vec<PlayedStep>,
     operations: Vec<Operation>,
     /// End of the scenario, in microseconds since its start.
@@ -112,17 +120,25 @@ struct Break {
 ///
 /// # Errors
 ///
-/// If the address cannot be used.
+/// If the address cannot be used, or the directory has no runs.
 pub fn serve(args: &ServeArgs, console: &Console) -> Result<u8, Failure> {
+    let dir = args.dir.canonicalize().unwrap_or_else(|_| args.dir.clone());
+    if args.dir != Path::new(catalogue::RUNS) && catalogue::runs(&dir).is_empty() {
+        let dir = args.dir.display();
+        return Err(Failure::data(format!(
+            "{dir} has no run: pass a directory with a run.json, or its parent"
+        )));
+    }
     let listener = TcpListener::bind(args.addr).map_err(|error| {
         let next = SocketAddr::new(args.addr.ip(), args.addr.port().wrapping_add(1));
         Failure::io(format!("cannot listen on {}: {error}; try another port: --addr {next}", args.addr))
     })?;
     let address = listener.local_addr().unwrap_or(args.addr);
-    console.print(&format!("open    http://{address}\n"));
+    let start = if catalogue::is_run(&dir) { format!("/#run={}", catalogue::THIS) } else { String::new() };
+    console.print(&format!("open    http://{address}{start}\n"));
     console.note("Press Ctrl-C to stop");
     if !args.no_open {
-        open(&format!("http://{address}"));
+        open(&format!("http://{address}{start}"));
     }
     let access = Arc::new(Access { hosts: args.host_whitelist.clone(), ..Access::default() });
     let failed = |error: std::io::Error| Failure::io(format!("serving {address}: {error}"));
@@ -131,7 +147,7 @@ pub fn serve(args: &ServeArgs, console: &Console) -> Result<u8, Failure> {
     runtime
         .block_on(async {
             let listener = tokio::net::TcpListener::from_std(listener)?;
-            axum::serve(listener, router(access)).await
+            axum::serve(listener, router(access).layer(Extension(dir))).await
         })
         .map_err(failed)?;
     Ok(0)
@@ -149,7 +165,9 @@ fn open(address: &str) {
 }
 
 fn router(access: Arc<Access>) -> axum::Router {
-    let slots: Slots = Arc::new(Semaphore::new(std::thread::available_parallelism().map_or(1, usize::from)));
+    let slots = Arc::new(Semaphore::new(std::thread::available_parallelism().map_or(1, usize::from)));
+    // Searches take seconds and much memory: one runs at a time, and clicks do not wait for it.
+    let searches = Arc::new(Semaphore::new(1));
     axum::Router::new()
         .route("/", get(|| async { Html(PAGE) }))
         .route("/lab.css", get(|| async { text("text/css", STYLE) }))
@@ -159,12 +177,15 @@ fn router(access: Arc<Access>) -> axum::Router {
             "/viewer/{name}",
             get(|Name(name): Name<String>| async move { script(&viewer::MODULES, &name) }),
         )
-        .route("/api/catalogue", get(|| async { Json(catalogue::catalogue()) }))
+        .route(
+            "/api/catalogue",
+            get(|Extension(dir): Extension<PathBuf>| async move { Json(catalogue::catalogue(&dir)) }),
+        )
         .route("/api/counterexamples/{name}", get(counterexample))
         .route("/api/runs/{name}", get(run))
         .route("/api/run", post(play))
         .route("/api/page", post(page))
-        .route("/api/break", post(break_cluster))
+        .route("/api/break", post(break_cluster).with_state(searches))
         .route("/api/follow", post(follow))
         .route("/api/explorer", post(explorer))
         .layer(middleware::from_fn_with_state(access, guard::check))
@@ -172,7 +193,7 @@ fn router(access: Arc<Access>) -> axum::Router {
         .with_state(slots)
 }
 
-fn text(kind: &'static str, text: &'static str) -> Response {
+fn text(kind: &'static str, text: impl IntoResponse) -> Response {
     (
         [
             (header::CONTENT_TYPE, format!("{kind}; charset=utf-8")),
@@ -185,7 +206,7 @@ fn text(kind: &'static str, text: &'static str) -> Response {
 
 fn script(all: &[(&str, &'static str)], name: &str) -> Response {
     match all.iter().find(|(known, _)| *known == name) {
-        Some((_, script)) => text("text/javascript", script),
+        Some((_, script)) => text("text/javascript", *script),
         None => StatusCode::NOT_FOUND.into_response(),
     }
 }
@@ -195,17 +216,23 @@ async fn compute<T: Send + 'static>(
     slots: Slots,
     work: impl FnOnce() -> Result<T, Refused> + Send + 'static,
 ) -> Result<T, Refused> {
-    let _slot = slots.acquire().await;
-    let done = tokio::task::spawn_blocking(work).await;
+    let slot = slots.acquire_owned().await;
+    // The work goes on if the browser gives up, so it keeps the slot.
+    let done = tokio::task::spawn_blocking(move || (work(), slot).0).await;
     done.unwrap_or_else(|error| Err(Refused { error: error.to_string(), line: None }))
 }
 
-async fn play(State(slots): State<Slots>, Json(request): Json<Play>) -> Result<Json<Played>, Refused> {
-    let Session { mut stream, lines, operations, end, .. } =
-        compute(slots, move || session::play(&request.scenario, Purpose::Stage)).await?;
-    let events_from = request.known.min(stream.events.len());
-    stream.events.drain(..events_from);
-    Ok(Json(Played { stream, events_from, lines, operations, end }))
+async fn play(State(slots): State<Slots>, Json(request): Json<Play>) -> Result<Response, Refused> {
+    let work = move || {
+        let Session { mut stream, lines, operations, end, all_events_from: detail, .. } =
+            session::play(&request.scenario, Purpose::Stage)?;
+        let events_from = if detail == request.detail { request.known.min(stream.events.len()) } else { 0 };
+        stream.events.drain(..events_from);
+        // Unlike `Json`, this shares the viewer's serializer, which is optimized in every build.
+        let json = serde_json::to_string(&Played { stream, events_from, detail, lines, operations, end });
+        Ok(text("application/json", json.map_err(|error| Failure::internal(error.to_string()))?))
+    };
+    compute(slots, work).await
 }
 
 async fn page(State(slots): State<Slots>, Json(request): Json<Play>) -> Result<Html<String>, Refused> {
@@ -242,10 +269,13 @@ async fn run(
     State(slots): State<Slots>,
     Name(name): Name<String>,
     Query(Known { known }): Query<Known>,
+    Extension(mut dir): Extension<PathBuf>,
 ) -> Result<Json<Story>, Refused> {
     let read = move || {
-        // The name must not lead out of the directory.
-        let dir = Path::new(catalogue::RUNS).join(Path::new(&name).file_name().unwrap_or_default());
+        if !catalogue::is_run(&dir) {
+            // The name must not lead out of the directory.
+            dir.push(Path::new(&name).file_name().unwrap_or_default());
+        }
         let mut stream = report::story(&dir)?;
         let events_from = known.min(stream.events.len());
         stream.events.drain(..events_from);

@@ -3,14 +3,21 @@
 use std::io::{Read, Write};
 use std::net::TcpStream;
 
-use raftlab_lab::scenario::{Command, library};
-use raftlab_lab::serve::search::{explorer, from};
+use raftlab_check::gallery;
+use raftlab_lab::scenario::{Command, Scenario};
+use raftlab_lab::serve::catalogue::catalogue;
+use raftlab_lab::serve::search::{counterexample, explorer, from};
 use raftlab_lab::serve::session::{Purpose, play};
 
+/// The web lab reduces the load of its stories. Their expectations must still hold.
 #[test]
 fn a_story_plays_to_its_end() {
-    for name in ["truncated", "added"] {
-        let scenario = library::find(name).expect("a built-in scenario");
+    let catalogue = serde_json::to_value(catalogue("no runs".as_ref())).expect("plain data");
+    for story in catalogue["stories"].as_array().expect("stories") {
+        let (name, text) = (&story["name"], story["scenario"].as_str().expect("a scenario"));
+        // This line is reached only if the last expectation holds.
+        let text = text.replace("\ndown", "\nwait 1ms");
+        let scenario = Scenario::parse("story", &text).expect("a valid scenario");
         let steps = scenario.steps.iter().filter(|step| step.command != Command::Down).count();
         let session = play(&scenario.to_string(), Purpose::Stage).expect("it can be played");
         assert_eq!(session.lines.len(), steps, "{name} ends after {:?}", session.lines.last());
@@ -34,6 +41,7 @@ fn a_running_cluster_breaks_without_a_rule() {
         (("majority-elects", "Election Safety"), "n2", "wait 1s\n"),
         (("truncate-only-on-conflict", "committed on a quorum"), "n3", "wait 1s\n"),
         (stale_read, "n2", "wait 1s\n"),
+        (("persist-vote", "Election Safety"), "n2", "wait 1s\n"),
         (one_vote, "n1", lagging),
         (stale_read, "n1", &*writes),
     ] {
@@ -73,4 +81,55 @@ fn the_explorer_continues_a_session() {
     assert!(response.contains("\"action\":\"crash n2\""), "{response}");
     // The leader has just received the write, and has committed nothing but its no-op.
     assert!(response.contains("n2@1 L 1 [1@1 2@1"), "{response}");
+}
+
+#[test]
+fn a_server_forgets_its_vote_without_a_rule_of_the_host() {
+    for (flags, vote) in [("", Some("n1")), ("--without persist-vote", None)] {
+        let scenario = format!("up 3 {flags}\nmove-leader n1\nwait 1s\nkill n3\nstart n3\nwait 1ms\n");
+        let events = play(&scenario, Purpose::Stage).expect("it can be played").stream.events;
+        let state = events.iter().rev().find_map(|event| event.after.get("n3")).expect("n3 restarts");
+        assert_eq!(state.vote.as_deref(), vote, "{scenario}");
+    }
+}
+
+#[test]
+fn a_long_session_shows_its_latest_heartbeats() {
+    let session = play("up 3\nwait 60s\n", Purpose::Stage).expect("it can be played");
+    let events =
+        session.stream.events.iter().filter(|event| event.sent.iter().any(|own| own.label == "heartbeat"));
+    let seconds: Vec<_> = events.map(|event| event.at / 1_000_000).collect();
+    assert!(seconds.contains(&60) && !seconds.contains(&30), "{seconds:?}");
+}
+
+/// Votes wait for the disk, so the step that sends them changes no role.
+#[test]
+fn an_outage_under_load_shows_votes_and_no_latency() {
+    let scenario = "up 3\nload 8 clients rate 400\nwait 2s\nkill follower\nkill leader\nwait 3s\n";
+    let stream = play(scenario, Purpose::Stage).expect("it can be played").stream;
+    assert!(!stream.notes.is_empty(), "only key steps are shown");
+    assert!(stream.events.iter().flat_map(|event| &event.sent).any(|own| own.kind == "VoteReply"));
+    let median = stream.curves.iter().find(|curve| curve.name == "median").expect("a curve");
+    assert!(median.points.iter().any(|(_, ms)| ms.is_none()), "{median:?}");
+}
+
+#[test]
+fn a_failed_expectation_is_the_last_line_of_a_session() {
+    let session =
+        play("up 3\nexpect no leader within 1s\nwait 1s\n", Purpose::Stage).expect("it can be played");
+    assert_eq!(session.lines.last().map(|last| (last.line, last.until)), Some((2, session.end)));
+}
+
+#[test]
+fn a_session_that_is_too_long_is_refused() {
+    let refused = play("up 1\nwait 30m\n", Purpose::Stage).map(drop).expect_err("it is refused");
+    assert!(format!("{refused:?}").contains("too long"), "{refused:?}");
+}
+
+#[test]
+fn every_counterexample_opens() {
+    for name in gallery::all().map(|own| own.name) {
+        let text = counterexample(name).expect(name).text;
+        assert!(text.contains("is violated after"), "{name}: {text}");
+    }
 }

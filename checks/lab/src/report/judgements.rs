@@ -26,6 +26,9 @@ use raftlab_judge::linearizable::{self, Limits, Verdict as Order};
 /// File with the injected faults, and how often each fired after its injection.
 pub const DECLARED: &str = "declared.json";
 
+/// File that exists if the recordings of a run were deleted. It has the reason.
+pub const DELETED: &str = "deleted.txt";
+
 /// Checks the run in a directory. A missing file is not checked, and the report says so.
 ///
 /// # Errors
@@ -67,8 +70,11 @@ fn declared(dir: &Path) -> Result<Option<Vec<FaultCount>>, Failure> {
 ///
 /// # Errors
 ///
-/// Returns an error if `faults.jsonl` is missing or cannot be read.
+/// Returns an error if `faults.jsonl` is missing or cannot be read, or the journals were deleted.
 pub fn options(dir: &Path) -> Result<Options, Failure> {
+    if let Ok(why) = fs::read_to_string(dir.join(DELETED)) {
+        return Err(Failure::data(format!("{}: {why}", dir.display())));
+    }
     let path = dir.join("faults.jsonl");
     let text = fs::read_to_string(&path).map_err(|error| match error.kind() {
         ErrorKind::NotFound => Failure::data(format!(
@@ -81,7 +87,7 @@ pub fn options(dir: &Path) -> Result<Options, Failure> {
     let document: Option<RunDocument> = serde_json::from_str(&document).ok();
     let flags = document.as_ref().map_or(&[][..], |document| &document.node_flags);
     let is_running = document.as_ref().is_some_and(|document| document.ended_at_us.is_none());
-    let mut options = Options { without: spec::without(flags)?.0, ..Options::default() };
+    let mut options = Options::weakened(spec::without(flags)?.0);
     if is_running {
         // Their journals have no end yet.
         options.killed = last_incarnations(&journals(dir));
@@ -110,7 +116,8 @@ fn last_incarnations(journals: &Path) -> BTreeSet<IncarnationId> {
     last.into_iter().collect()
 }
 
-fn validation(report: Report) -> Validation {
+/// Summarizes the report of a replay.
+pub fn validation(report: Report) -> Validation {
     let totals = report.totals;
     let summary = format!(
         "{}: {} servers, {} incarnations, {} steps replayed in {:.1} s",

@@ -71,7 +71,8 @@ pub fn stream(told: &Told) -> Stream {
     let starts = events.iter().take_while(|event| event.kind == Kind::Restart).count();
     initial.extend(events.drain(..starts).flat_map(|event| event.after));
     let (summary, says) = (summary(told), told.verdict.says.as_str());
-    let others = says.strip_prefix(summary[0].as_str()).map(|others| others.trim_start_matches("; also: "));
+    let others =
+        says.strip_prefix(summary[0].as_str()).map(|others| others.trim_start_matches("; also failed: "));
     let mut stream = Stream {
         schema: stream::SCHEMA.to_string(),
         title: title(told),
@@ -93,7 +94,7 @@ pub fn stream(told: &Told) -> Stream {
         details: details(told),
     };
     set_status(&mut stream);
-    if stream.events.len() > EVENTS_MAX {
+    if stream.events.len() > EVENTS_MAX && replayed.is_none_or(|events| events.all_from.is_none()) {
         shorten(&mut stream.events);
         let left = "Only elections, faults, the commits around them, deleted entries and single requests of \
                     clients are shown.";
@@ -178,7 +179,9 @@ fn comment(told: &Told) -> (String, String) {
 fn summary(told: &Told) -> Vec<String> {
     let (headline, _) = comment(told);
     let headline = match (&*headline, told.verdict.verdict) {
-        ("", Verdict::Violated) => told.verdict.says.split("; also: ").next().unwrap_or_default().to_string(),
+        ("", Verdict::Violated) => {
+            told.verdict.says.split("; also failed: ").next().unwrap_or_default().to_string()
+        }
         ("", _) => title(told),
         _ => headline,
     };
@@ -355,17 +358,22 @@ fn curves(told: &Told) -> Vec<Curve> {
         return curves;
     }
     {
-        let mut add =
-            |chart: &str, name: &str, unit: &str, read: &dyn Fn(&crate::run::files::Second) -> f64| {
-                let points =
-                    told.run.load.iter().map(|second| (since(second.at_us), Some(read(second)))).collect();
-                curves.push(Curve { chart: chart.into(), name: name.into(), unit: unit.into(), points });
-            };
-        add("Requests per second", "done", "", &|second| float(second.done));
-        add("Requests per second", "failed", "", &|second| float(second.failed));
-        add("Requests per second", "unknown", "", &|second| float(second.unknown));
-        add("Latency of requests", "median", "ms", &|second| float(second.p50_us) / 1000.0);
-        add("Latency of requests", "99th percentile", "ms", &|second| float(second.p99_us) / 1000.0);
+        let mut add = |chart: &str,
+                       name: &str,
+                       unit: &str,
+                       read: &dyn Fn(&crate::run::files::Second) -> Option<f64>| {
+            let points = told.run.load.iter().map(|second| (since(second.at_us), read(second))).collect();
+            curves.push(Curve { chart: chart.into(), name: name.into(), unit: unit.into(), points });
+        };
+        add("Requests per second", "done", "", &|second| Some(float(second.done)));
+        add("Requests per second", "failed", "", &|second| Some(float(second.failed)));
+        add("Requests per second", "unknown", "", &|second| Some(float(second.unknown)));
+        add("Latency of requests", "median", "ms", &|second| {
+            (second.done > 0).then(|| float(second.p50_us) / 1000.0)
+        });
+        add("Latency of requests", "99th percentile", "ms", &|second| {
+            (second.done > 0).then(|| float(second.p99_us) / 1000.0)
+        });
     }
     let mut gauge = |chart: &str, unit: &str, read: &dyn Fn(&Sample) -> Option<f64>| {
         for server in told.run.servers() {

@@ -7,18 +7,25 @@ use raftlab_check::gallery::{self, Code};
 use raftlab_core::Rule;
 use serde::Serialize;
 
+use crate::random::host_bugs::simulated;
 use crate::run::files::RunDocument;
 use crate::scenario::Scenario;
 use crate::scenario::library::SCENARIOS;
 
-/// Directory of the runs.
+/// Name of the run, if the lab serves the directory of only one.
+pub const THIS: &str = "this";
+
+/// Default directory of the runs.
 pub const RUNS: &str = "runs";
 
 /// Maximum number of runs that are listed, the newest ones.
-const RUNS_MAX: usize = 20;
+const RUNS_MAX: usize = 50;
 
 /// Scenarios that are not listed: they measure for minutes, which is too long in a browser.
 const LONG: [&str; 2] = ["demo", "reads"];
+
+/// Requests per second in a story. Every click simulates all earlier requests again, and the stage leaves them out anyway.
+const RATE: u32 = 20;
 
 /// Everything that a person can open in the web lab.
 #[derive(Debug, Serialize)]
@@ -34,7 +41,7 @@ struct Story {
     name: &'static str,
     title: String,
     about: String,
-    scenario: &'static str,
+    scenario: String,
 }
 
 #[derive(Debug, Serialize)]
@@ -44,6 +51,8 @@ struct Example {
     section: &'static str,
     statement: &'static str,
     property: &'static str,
+    /// True if a cluster on the stage can run without the rule. Otherwise, only the model can.
+    is_simulated: bool,
 }
 
 #[derive(Debug, Serialize)]
@@ -56,21 +65,27 @@ struct About {
     code: Option<Code>,
 }
 
+/// A run in a directory.
 #[derive(Debug, Serialize)]
-struct RecordedRun {
+pub struct RecordedRun {
     name: String,
     title: String,
     verdict: String,
     is_running: bool,
 }
 
-/// Returns the catalogue. Recorded runs come with the newest first.
-pub fn catalogue() -> Catalogue {
+/// Returns the catalogue, with the runs in `dir`.
+pub fn catalogue(dir: &Path) -> Catalogue {
     let short = SCENARIOS.iter().filter(|(name, _)| !LONG.contains(name));
     let stories = short.filter_map(|(name, text)| {
         let about = Scenario::parse(name, text).ok()?.about;
         let (title, rest) = about.split_once("\n\n").unwrap_or((&about, ""));
-        Some(Story { name, title: title.replace('\n', " "), about: rest.replace('\n', " "), scenario: text })
+        Some(Story {
+            name,
+            title: title.replace('\n', " "),
+            about: rest.replace('\n', " "),
+            scenario: lighter(text),
+        })
     });
     let examples = gallery::all().map(|own| Example {
         name: own.name,
@@ -78,6 +93,7 @@ pub fn catalogue() -> Catalogue {
         section: own.section,
         statement: own.statement,
         property: own.property,
+        is_simulated: simulated(own).is_ok(),
     });
     let rules = Rule::ALL.iter().map(|rule| About {
         name: rule.name(),
@@ -90,12 +106,33 @@ pub fn catalogue() -> Catalogue {
         stories: stories.collect(),
         counterexamples: examples.collect(),
         rules: rules.collect(),
-        runs: runs(),
+        runs: runs(dir),
     }
 }
 
-fn runs() -> Vec<RecordedRun> {
-    let entries = fs::read_dir(RUNS).into_iter().flatten().flatten();
+/// Returns a scenario with fewer requests per second.
+fn lighter(text: &str) -> String {
+    let line = |line: &str| match line.rsplit_once(" rate ") {
+        Some((load, rate)) if load.starts_with("load ") => {
+            format!("{load} rate {RATE}  # {rate} outside the web lab\n")
+        }
+        // Logs grow more slowly now.
+        _ => line.replace("--snapshot-count 200", "--snapshot-count 20") + "\n",
+    };
+    text.lines().map(line).collect()
+}
+
+/// Returns whether this is the directory of one run.
+pub fn is_run(dir: &Path) -> bool {
+    dir.join("run.json").exists()
+}
+
+/// Returns the runs in a directory, the newest first.
+pub fn runs(dir: &Path) -> Vec<RecordedRun> {
+    if let Some(run) = recorded(dir) {
+        return vec![RecordedRun { name: THIS.to_string(), ..run }];
+    }
+    let entries = fs::read_dir(dir).into_iter().flatten().flatten();
     let mut dirs: Vec<_> =
         entries.filter(|entry| entry.file_name() != "latest").map(|entry| entry.path()).collect();
     // The names start with the time.

@@ -23,6 +23,8 @@ let run = null;
 let world = null;
 // Increases when something else is opened or done, so that late answers are ignored.
 let turn = 0;
+// The last result of `prepare`.
+let prepared = null;
 let stopsAt = 0;
 let remembering = 0;
 let speed = "1";
@@ -127,16 +129,16 @@ function patiently(simulation) {
 
 // Runs a scenario. `known` is the number of events at its start that the page has already.
 async function simulated(text, known) {
-  const answer = await simulate(text, known);
-  // A long session keeps only its key events, so those on the page are no longer the same.
-  if (known && String(answer.stream.notes) !== String(run.stream.notes)) return simulated(text, 0);
-  const before = known ? run.stream.events.slice(0, answer.events_from) : [];
+  const earlier = run;
+  const answer = await simulate(text, known, earlier?.detail);
+  const before = known ? earlier.stream.events.slice(0, answer.events_from) : [];
   return { ...answer, text, stream: { ...answer.stream, events: [...before, ...answer.stream.events] } };
 }
 
-// Shows a scenario, of which the first `from` events are on the page already.
-function show(next, from) {
-  const isSame = from > 0 && String(next.stream.servers) === String(run.stream.servers);
+// Shows a scenario, of which the first `from` events are on the page already. If it `continues` the one on the page, the
+// viewer stays.
+function show(next, from, continues) {
+  const isSame = continues && ["servers", "notes"].every((part) => String(next.stream[part]) === String(run.stream[part]));
   const isEdited = run && editor.value !== run.text;
   run = next;
   if (isSame) {
@@ -153,7 +155,7 @@ function show(next, from) {
   find("#disabled").hidden = !rule;
   if (rule) find("#disabled").replaceChildren(
     html("p", {}, html("b", {}, "Disabled: "), ruleNamed(rule)?.statement || rule), goal(rule),
-    tool("Show me", () => inTurn(search)), tool("Enable again", () => inTurn(() => change(withoutRule(run.text, null), now()))));
+    ...(isSearchable(rule) ? [tool("Break it", () => inTurn(() => search(rule)))] : []), tool("Enable again", () => inTurn(() => change(withoutRule(run.text, null), now()))));
   drawMoment(viewer.moment);
 }
 
@@ -176,8 +178,8 @@ function head(title, text = "", about = "", command = "") {
     about && html("details", {}, html("summary", {}, "Background"), html("p", {}, linked(about))));
 }
 
-// Returns an invitation to do by hand what a counterexample shows. Only rules of the core can be disabled in a cluster.
-const challenge = (rule) => (ruleNamed(rule)
+// Returns an invitation to do by hand what a counterexample shows.
+const challenge = (rule) => (ruleNamed(rule)?.is_simulated
   ? [goal(rule, "Can you do it yourself? "), html("a", { href: address({ scenario: `up 3 --without ${rule}\nwait 3s\n` }) }, "Start a cluster without this rule")]
   : [html("p", {}, "Can it end differently? Stop at any step, click a server, and choose what happens next.")]);
 
@@ -200,7 +202,8 @@ const lastAction = () => run.lines.findLast((line) => !/^\s*wait/.test(line.text
 
 // Adds time at the end while the film plays.
 async function more() {
-  if (run.isExtending) return;
+  // The server leaves out heartbeats that are long before the end. So the end must stay near the stage.
+  if (run.isExtending || (run.end - now() > AHEAD / 2 && viewer.moment < viewer.length)) return;
   const text = extended(run, AHEAD);
   const isIdle = run.end >= stopsAt;
   if (!text || isIdle) {
@@ -216,38 +219,51 @@ async function more() {
   extending.isExtending = false;
   if (mine !== turn) return;
   if (next instanceof Error) return void (viewer.pause(), say(next.message));
-  const time = now();
-  show(next, next.events_from);
+  const [time, plays] = [now(), viewer.isPlaying];
+  show(next, next.events_from, true);
   if (!next.events_from) {
     viewer.seek(viewer.momentAt(time));
-    viewer.play();
+    if (plays) viewer.play();
   }
   remember();
 }
 
+// Simulates the scenario with one more line at the time that the stage shows. Menus call this while a person points at a
+// choice, so that the result is there at the click.
+function prepare(line) {
+  const time = nextTime();
+  const { text: before, isPast } = upTo(run, time);
+  const text = `${before}\n${line}\nwait 3s\n`;
+  if (prepared?.run !== run || prepared.text !== text) {
+    const simulation = simulated(text, run.stream.events.findLastIndex((event) => event.at < time) + 1);
+    // Only a click shows the error.
+    simulation.catch(() => (prepared = null));
+    prepared = { run, text, simulation };
+  }
+  return { ...prepared, time, isPast };
+}
+
 // Adds a line to the scenario at the time that the stage shows. Everything after that time is replaced.
 async function act(line, plays = flows()) {
-  const time = nextTime();
-  const { text, isPast } = upTo(run, time);
-  const known = run.stream.events.findLastIndex((event) => event.at < time) + 1;
-  await change(`${text}\n${line}\nwait 3s\n`, time, { known, plays });
+  const { text, time, isPast, simulation } = prepare(line);
+  await change(text, time, { simulation, plays });
   if (isPast) say(`What came after ${secondsText(time)} is replaced.`, tool("Undo", () => history.back()));
 }
 
-// Replaces the scenario. The browser's back button undoes that.
-async function change(text, time, { known = 0, plays = false } = {}) {
+// Replaces the scenario. The browser's back button undoes that. `simulation` is given if only a line was added.
+async function change(text, time, { simulation = null, plays = false } = {}) {
   const mine = ++turn;
   viewer.pause();
   try {
-    const next = await patiently(simulated(text, known));
+    const next = await patiently(simulation || simulated(text, 0));
     if (mine !== turn) return;
     remember();
     history.pushState({ depth: (history.state?.depth || 0) + 1 }, "", address({ scenario: text, at: time }));
     say(null);
-    show(next, next.events_from);
+    show(next, next.events_from, Boolean(simulation));
     stopsAt = Math.max(lastAction(), time) + IDLE;
     // An action during the start of the cluster happens at its end.
-    viewer.seek(viewer.eventAt(Math.max(time, known ? lastAction() : 0)));
+    viewer.seek(viewer.eventAt(Math.max(time, simulation ? lastAction() : 0)));
     if (plays) viewer.play();
   } catch (error) {
     say(error.message);
@@ -284,7 +300,7 @@ function menu(event, title, choices, extra) {
       isDone = true;
       inTurn(() => act(line, plays));
     };
-    openMenu(box, { title, notes, choices: choices(), more: extra }, choose, () => isDone || !wasPlaying || viewer?.play());
+    openMenu(box, { title, notes, choices: choices(), more: extra, prepare: (line) => run && prepare(line) }, choose, () => isDone || !wasPlaying || viewer?.play());
   });
 }
 
@@ -347,35 +363,39 @@ function drawOperations() {
   }));
 }
 
-const ruleNamed = (name) => catalogue.rules.find((rule) => rule.name === name);
+// Returns the rules of the core, and then those of the program around it.
+const allRules = () => [
+  ...catalogue.rules.map((rule) => ({ ...rule, is_simulated: true })),
+  ...catalogue.counterexamples.filter((one) => !catalogue.rules.some((rule) => rule.statement === one.statement)).map((one) => ({ ...one, consequence: one.title })),
+];
+const ruleNamed = (name) => allRules().find((rule) => rule.name === name);
+const isSearchable = (name) => catalogue.counterexamples.some((one) => one.name === name);
 
-function openRules(search = "") {
+function openRules(query = "") {
   const [dialog, input, list] = [find("#rules"), find("#rules input"), find("#rules ul")];
-  const item = ({ name, section, statement, consequence, property, code }) => html("li", {},
-    html("p", {}, html("b", {}, statement), ` ${plainText(section)}`), html("p", {}, consequence ? `Without it: ${consequence}` : `Without it, “${property}” no longer holds.`),
+  const item = ({ name, section, statement, consequence, code, is_simulated: isSimulated }) => html("li", {},
+    html("p", {}, html("b", {}, statement), ` ${plainText(section)}`), html("p", {}, `Without it: ${consequence}`),
     code && html("p", { class: "code" }, html("span", {}, `${code.file}:${code.line}`), html("code", {}, code.text)),
-    run && ruleNamed(name) && tool("Disable", () => {
+    run && tool(isSimulated ? "Disable" : "Break it in the checker", () => {
       dialog.close();
-      inTurn(() => change(withoutRule(run.text, name), now()));
+      inTurn(() => (isSimulated ? change(withoutRule(run.text, name), now()) : search(name)));
     }),
-    catalogue.counterexamples.some((one) => one.name === name) && html("a", { href: address({ counterexample: name }), onclick: () => dialog.close() }, "Watch what happens without it"));
-  // The program around the core has rules, too. They cannot be disabled in a cluster.
-  const all = [...catalogue.rules, ...catalogue.counterexamples.filter((one) => !ruleNamed(one.name))];
+    isSearchable(name) && html("a", { href: address({ counterexample: name }), onclick: () => dialog.close() }, "Watch what goes wrong"));
   const draw = () => {
     const words = input.value.toLowerCase().split(/\s+/);
-    const found = all.filter(({ code, ...rule }) => words.every((word) => Object.values(rule).join(" ").toLowerCase().includes(word)));
+    const found = allRules().filter(({ code, ...rule }) => words.every((word) => Object.values(rule).join(" ").toLowerCase().includes(word)));
     list.replaceChildren(...(found.length ? found.map(item) : [html("li", {}, "No rule has these words.")]));
   };
   input.oninput = draw;
-  input.value = search;
+  input.value = query;
   draw();
   dialog.showModal();
 }
 
 // Searches for a violation, from the cluster on the stage.
-function search() {
+function search(rule) {
   remember();
-  history.pushState({ depth: (history.state?.depth || 0) + 1 }, "", address({ scenario: upTo(run, nextTime()).text, break: disabledRule(run.text) }));
+  history.pushState({ depth: (history.state?.depth || 0) + 1 }, "", address({ scenario: upTo(run, nextTime()).text, break: rule }));
   return open();
 }
 
@@ -395,9 +415,8 @@ async function openSearch({ scenario, break: rule }, mine) {
   tick();
   const tell = (found) => {
     if (mine !== turn) return;
-    const effort = `${found.states.toLocaleString("en")} states in ${found.seconds.toFixed(1)} s`;
-    const result = [`${found.text[0].toUpperCase()}${found.text.slice(1)}. The checker explored ${effort}.`, tool("Back to the cluster", () => history.back())];
-    if (!found.found) return void say(...result);
+    const effort = ` The checker explored ${found.states.toLocaleString("en")} states in ${found.seconds.toFixed(1)} s.`;
+    const result = [`${found.text[0].toUpperCase()}${found.text.slice(1)}.${found.states ? effort : ""}`, tool("Back to the cluster", () => history.back())];
     openRecording(found.stream, mine, { strip: result, from: { scenario, rule, path: found.path } });
   };
   // Actions need not wait for the search.
@@ -451,7 +470,7 @@ function openRecording(stream, mine, { strip = [], live = false, from = null } =
   find("#tools").hidden = true;
   find("#disabled").hidden = !strip.length;
   find("#disabled").replaceChildren(...strip);
-  headOf(stream);
+  headOf(stream, !live && !from);
   view(stream, { live, isTall: true, headline: false, ...(from?.path && { onServerClick: branch }) });
   if (!live && !location.hash.includes("at=")) {
     viewer.seek(viewer.opening);
@@ -460,13 +479,15 @@ function openRecording(stream, mine, { strip = [], live = false, from = null } =
 }
 
 // Shows the title and the results of a recording.
-function headOf({ title, summary = [], about = "" }) {
+function headOf({ title, summary = [], about = "", verdict }, hasVerdict = false) {
   const [headline, ...results] = summary;
+  if (hasVerdict) results.unshift(`${verdict.name}${verdict.text && `: ${verdict.text}`}.`);
   const isStory = catalogue.stories.some((known) => known.name === title);
   head(headline || title, plainText(results.join(" ")), plainText(about), isStory ? `lab run ${title}` : "");
 }
 
 async function openRun(name, mine) {
+  catalogue = await fetchCatalogue();
   const live = catalogue.runs.some((known) => known.name === name && known.is_running);
   const { stream } = await fetchRun(name, 0);
   openRecording(stream, mine, { live });
@@ -475,6 +496,8 @@ async function openRun(name, mine) {
     await new Promise((done) => setTimeout(done, 1000));
     const part = await fetchRun(name, known);
     if (mine !== turn) return;
+    // Every answer has all faults and curves.
+    viewer.cut(known);
     viewer.append(part.stream);
     known += part.stream.events.length;
     // The folded text stays open until the results change.

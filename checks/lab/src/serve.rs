@@ -16,6 +16,7 @@
 //! | `GET /api/runs/NAME` | a recorded run, finished or not |
 
 pub mod catalogue;
+mod code;
 pub mod search;
 pub mod session;
 

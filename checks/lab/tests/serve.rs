@@ -24,6 +24,23 @@ fn a_story_plays_to_its_end() {
     }
 }
 
+#[test]
+fn every_rule_has_a_line_of_code() {
+    let catalogue = serde_json::to_value(catalogue("no runs".as_ref())).expect("plain data");
+    for rule in catalogue["counterexamples"].as_array().expect("rules") {
+        assert!(rule["code"]["line"].is_u64(), "{}", rule["name"]);
+    }
+}
+
+/// The stage leaves out heartbeats under load, so it cannot work out when a timer was started.
+#[test]
+fn an_election_under_load_says_how_long_the_timer_ran() {
+    let text = "up 3\nload 1 clients rate 20\nwait 5s\nkill leader\nwait 3s\n";
+    let events = play(text, Purpose::Stage).expect("it can be played").stream.events;
+    let timeout = events.iter().filter(|event| event.at > 5_000_000).find_map(|event| event.timeout);
+    assert!(matches!(timeout, Some(1_000_000..=2_000_000)), "{timeout:?}");
+}
+
 /// The servers of a running cluster are not interchangeable: the execution must be possible from the cluster on the stage,
 /// whichever server leads it. It is found there, and not only in a new cluster.
 #[test]

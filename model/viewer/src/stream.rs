@@ -105,6 +105,9 @@ pub struct Event {
     /// Id of the message that was lost.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub dropped: Option<u64>,
+    /// Time for which the election timer ran, if it fires in this event. In [`Stream::unit`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub timeout: Option<u64>,
     /// New states of the servers that changed, by name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub after: BTreeMap<String, ServerState>,
@@ -241,9 +244,6 @@ pub struct ServerState {
     /// True if the disk finishes no write.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub disk_stalled: bool,
-    /// Election timer, if its deadline is known.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub election_timer: Option<ElectionTimer>,
     /// State of a server that does not run Raft, as lines such as `holder: 2`. Shown instead of everything above.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub fields: Vec<String>,
@@ -285,15 +285,6 @@ pub enum Status {
     Paused,
     /// Crashed or stopped.
     Down,
-}
-
-/// A running election timer. When it fires, the server starts an election. Times are in the stream's unit.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ElectionTimer {
-    /// Time at which the timer was started.
-    pub from: u64,
-    /// Time at which the timer fires, unless it is restarted before.
-    pub to: u64,
 }
 
 /// A Raft log entry, as the viewer shows it.

@@ -107,6 +107,7 @@ fn event(view: &View, at: usize) -> Event {
             .collect(),
         delivered: flights().find(|(_, flight)| flight.delivered == Some(at)).map(|(place, _)| place as u64),
         dropped: dropped(view, at),
+        timeout: None,
         after: after.map(|(_, after)| (after.raft.id().to_string(), stream::state(after))).collect(),
         mark: mark(before, step),
         violation: None,

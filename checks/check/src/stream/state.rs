@@ -56,7 +56,6 @@ pub fn recent_state(server: &Server, entries_max: usize, value: impl Fn(&Payload
         members: Some(raft.membership().to_string()),
         status: Status::Running,
         disk_stalled: false,
-        election_timer: None,
         fields: Vec::new(),
     }
 }

@@ -47,6 +47,8 @@ pub struct Events {
     states: BTreeMap<NodeId, (model::Server, ServerState)>,
     /// Servers whose latest steps are not in `list`.
     changed: BTreeSet<NodeId>,
+    /// Time at which each server last started its election timer.
+    timers: BTreeMap<NodeId, u64>,
     /// Time of the last step that was left out of `list`.
     left_out_at: u64,
     /// Number of steps with a named write that were kept.
@@ -86,6 +88,9 @@ impl Events {
         done: &StepResult,
     ) {
         let Some(server) = servers.get(&id) else { return };
+        let started = done.restarts_timer.then(|| self.timers.insert(id, at)).flatten();
+        let fires = matches!(cause, Cause::Input(Input::Timeout(Timer::Election)));
+        let timeout = started.filter(|_| fires).map(|started| at.saturating_sub(started));
         let is_commit = server.raft.commit() > self.commit;
         self.commit = self.commit.max(server.raft.commit());
         let is_key = is_key(cause, server, done) || self.is_named_step(cause);
@@ -129,7 +134,7 @@ impl Events {
         if has_new_role(server) && !matches!(event.kind, Kind::Truncate | Kind::Restart) {
             event.kind = Kind::Role;
         }
-        self.list.push(Event { sent, delivered, after, mark, ..event });
+        self.list.push(Event { sent, delivered, timeout, after, mark, ..event });
     }
 
     /// Sets `end`. `servers` are all servers after the last step.

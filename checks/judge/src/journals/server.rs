@@ -74,6 +74,8 @@ pub struct StepResult {
     pub snapshots: Vec<Arc<Snapshot>>,
     /// Answer to the input, if that was a request.
     pub answer: Option<Answer>,
+    /// True if the election timer starts again.
+    pub restarts_timer: bool,
 }
 
 impl<S: Into<String>> From<S> for Divergence {
@@ -234,8 +236,12 @@ impl Server {
 
     /// Releases what may happen at once, and keeps the rest until the disk is done, as a replica does.
     fn take(&mut self, mut effects: Effects) -> StepResult {
-        let mut result =
-            StepResult { sent: effects.take_at_once(), answer: effects.answer, ..StepResult::default() };
+        let mut result = StepResult {
+            sent: effects.take_at_once(),
+            answer: effects.answer,
+            restarts_timer: effects.restart.contains(&raftlab_core::Timer::Election),
+            ..StepResult::default()
+        };
         for write in effects.writes() {
             match write {
                 Write::Log { after, .. } => {
@@ -314,12 +320,21 @@ impl StepResult {
     }
 
     fn extend(&mut self, later: StepResult) {
-        let StepResult { sent, released, unchanged_to, snapshots, truncated_after: _, answer } = later;
+        let StepResult {
+            sent,
+            released,
+            unchanged_to,
+            snapshots,
+            truncated_after: _,
+            answer,
+            restarts_timer,
+        } = later;
         self.sent.extend(sent);
         self.released.extend(released);
         self.unchanged_to = unchanged_to.or(self.unchanged_to);
         self.snapshots.extend(snapshots);
         self.answer = answer;
+        self.restarts_timer |= restarts_timer;
     }
 }
 

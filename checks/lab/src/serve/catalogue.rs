@@ -5,6 +5,7 @@ use std::path::Path;
 
 use raftlab_check::gallery::{self, Code};
 use raftlab_core::Rule;
+use raftlab_model::Weakening;
 use serde::Serialize;
 
 use crate::random::host_bugs::simulated;
@@ -53,6 +54,8 @@ struct Example {
     property: &'static str,
     /// True if a cluster on the stage can run without the rule. Otherwise, only the model can.
     is_simulated: bool,
+    /// Line that upholds the rule.
+    code: Option<Code>,
 }
 
 #[derive(Debug, Serialize)]
@@ -94,6 +97,10 @@ pub fn catalogue(dir: &Path) -> Catalogue {
         statement: own.statement,
         property: own.property,
         is_simulated: simulated(own).is_ok(),
+        code: match own.weakening {
+            Weakening::Rule(rule) => gallery::code(rule),
+            Weakening::HostBug(bug) => super::code::preventing(bug),
+        },
     });
     let rules = Rule::ALL.iter().map(|rule| About {
         name: rule.name(),

@@ -106,6 +106,17 @@ fn servers_end_when_their_supervisor_is_killed() {
 }
 
 #[test]
+fn a_large_run_that_passed_keeps_its_report_but_not_its_journals() {
+    let mut cluster = Lab::up("large");
+    cluster.run_ok(&["ctl", "put", "greeting", "hello"]);
+    fs::write(cluster.dir.join("padding"), vec![1; 20_000_000]).expect("a file");
+    cluster.run_ok(&["down"]);
+    assert!(cluster.child.wait().expect("lab up ends").success());
+    assert!(cluster.dir.join("index.html").exists());
+    assert_eq!(fs::read_dir(cluster.dir.join("journals")).expect("a directory").count(), 0);
+}
+
+#[test]
 fn servers_join_and_leave_a_running_cluster() {
     let mut cluster = Lab::up("members");
     cluster.run_ok(&["load", "--clients", "2", "--for", "500ms"]);

@@ -130,26 +130,30 @@ export class Timeline {
     const [before, after] = [this.states[moment - 1][event.server], this.states[moment][event.server]];
     const hasVoted = after.vote && after.vote !== event.server && (after.vote !== before.vote || after.term !== before.term);
     const hasHeard = message && /^(AppendEntries|InstallSnapshot)$/.test(message.kind) && message.term >= before.term;
-    const fires = event.kind === "timeout" && /election timer/.test(event.label);
-    if (hasVoted || hasHeard || fires || event.kind === "restart") list.push({ at: event.at, fires });
+    const fired = event.timeout === undefined ? null : { from: event.at - event.timeout, to: event.at };
+    if (hasVoted || hasHeard || fired || event.kind === "restart") list.push({ at: event.at, fired });
   }
 
   // Returns whether all messages are known that restart election timers. A long run leaves out heartbeats, and says so.
-  get hasTimers() {
+  get hasHeartbeats() {
     return this.unit === "us" && !this.stream.notes?.length;
   }
 
+  get hasTimers() {
+    return this.hasHeartbeats || [...this.timers.values()].some((list) => list.some((entry) => entry.fired));
+  }
+
   // Returns start and end of a server's election timer. The end is an estimate if a message restarts the timer before
-  // it fires.
+  // it fires. Without heartbeats, only the timers that fire are known.
   timer(name, moment) {
     const [list, now, state] = [this.timers.get(name), this.time(moment), this.states[moment][name]];
-    if (state.election_timer) return state.election_timer;
-    if (!this.hasTimers || state.role === "leader" || state.status === "down") return null;
+    if (state.role === "leader" || state.status === "down") return null;
     const next = list.findIndex((entry) => entry.at > now);
+    if (list[next]?.fired) return list[next].fired;
+    if (!this.hasHeartbeats) return null;
     const from = list[(next < 0 ? list.length : next) - 1].at;
-    if (next > 0 && list[next].fires) return { from, to: list[next].at };
-    const fired = list.findIndex((entry) => entry.fires);
-    return { from, to: from + Math.max(TIMEOUT, fired > 0 ? list[fired].at - list[fired - 1].at : 0) };
+    const earlier = list.find((entry) => entry.fired)?.fired;
+    return { from, to: from + Math.max(TIMEOUT, earlier ? earlier.to - earlier.from : 0) };
   }
 
   send(message, moment) {

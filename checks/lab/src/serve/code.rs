@@ -1,0 +1,45 @@
+//! Finds the line of a real server that prevents a host bug. Rules of the core mark their own lines.
+
+use raftlab_check::gallery::Code;
+use raftlab_model::HostBug;
+
+macro_rules! source {
+    ($name:literal) => {
+        (concat!("impl/", $name), include_str!(concat!("../../../../impl/", $name)))
+    };
+}
+
+/// Returns the line that prevents `bug`. `None` if the code has changed, which a test notices.
+#[rustfmt::skip]
+pub fn preventing(bug: HostBug) -> Option<Code> {
+    use HostBug as Bug;
+    let (raft, election) = (source!("core/src/raft.rs"), source!("core/src/election.rs"));
+    let (replication, store) = (source!("core/src/replication.rs"), source!("node/src/kv.rs"));
+    let ((file, source), part) = match bug {
+        Bug::VoteNotPersisted | Bug::TermNotPersisted => (raft, "effects.writes.insert(0, Write::Vote"),
+        Bug::LeaderCountsUnsynced | Bug::NoopNotSynced => (raft, "*own_match = "),
+        Bug::RestartAppliesLog => (raft, "commit: log.base().index"),
+        Bug::RequestVoteBeforeSync => (election, "send_after_writes(peer, Body::RequestVote"),
+        Bug::VoteComparesIndexOnly => (election, "last >= self.last_log_id()"),
+        Bug::VoteCheckTornFromGrant => (election, "let granted = "),
+        Bug::AckBeforeSync => (replication, "send_after_writes(leader, Body::AppendReply"),
+        Bug::AckReportsLastIndex | Bug::ProbeAdvancesMatch => (replication, "Ok(entries.last().map_or(prev.index"),
+        Bug::RejectionTakenForMatch => (replication, "progress.next_index = may_match"),
+        Bug::TruncateAppendTorn => (replication, "effects.writes.push(Write::Log"),
+        Bug::PrevZeroAlwaysAccepted => (replication, "if !self.is_compacted(next)"),
+        Bug::MatchSeeded => (source!("core/src/leader.rs"), "match_index: Index(0)"),
+        Bug::CompactedBeforeSnapshot => (source!("core/src/snapshot.rs"), "effects.writes.push(Write::Snapshot"),
+        Bug::WriteErrorSwallowed | Bug::RewriteAfterError => (source!("node/src/wal.rs"), "self.failed = written"),
+        Bug::CorruptTailTruncated => (source!("node/src/wal/recover.rs"), "Found::Damaged(what) => return"),
+        Bug::AnswersBeforeApply => (source!("node/src/replica.rs"), "push(StateMachineInput::Readable"),
+        Bug::NoSessions => (store, "sessions.apply("),
+        Bug::EffectsOutliveApplied | Bug::CommittedTakenForApplied => (store, "Store { applied: head.applied"),
+        Bug::ApplyErrorSwallowed => (store, "entries are applied in order"),
+        Bug::SnapshotWithoutSessions => (store, "sessions: Arc::clone(&self.sessions)"),
+        Bug::WipedServerReturns => (source!("server/src/process/initial_members.rs"), "Err(StartError::LogGone"),
+        Bug::NowSampledBeforeReceive => (source!("server/src/process/core_thread.rs"), "step(self.now(), event)"),
+        Bug::ClockStopsInPause => (source!("server/src/process/shared.rs"), "self.started.elapsed()"),
+    };
+    let (line, text) = (1..).zip(source.lines()).find(|(_, text)| text.contains(part))?;
+    Some(Code { file, line, text: text.trim().to_string() })
+}

@@ -1,6 +1,7 @@
 //! Reports of prepared runs.
 
 mod files;
+mod observed;
 mod pictures;
 mod runs;
 mod scene;

@@ -111,7 +111,14 @@ impl<'a> Election<'a> {
                 && own.role().is_some()
         });
         // A newer term ends a leadership, even if its candidate does not win.
-        let newer = resigned.map(|own| own.event.term).filter(|term| *term > leader.term);
+        // hashicorp/raft steps down first, and adopts that term afterwards.
+        let adopted =
+            resigned.filter(|own| own.event.text.contains("a follower has a newer term")).and_then(|_| {
+                run.events
+                    .iter()
+                    .find(|own| own.event.server == leader.server && own.event.term > leader.term)
+            });
+        let newer = adopted.or(resigned).map(|own| own.event.term).filter(|term| *term > leader.term);
         let term = newer.unwrap_or(next.term);
         let candidacy = run.events.iter().find(|own| {
             own.event.term == term

@@ -46,7 +46,7 @@ pub fn validation(run: &Run, logs: &Logs) -> Validation {
     let mut properties = vec![
         judged("one vote per term", votes(logs), "in the votes on every disk"),
         judged("Log Matching", matching(logs), "in every entry on every disk"),
-        judged("State Machine Safety", committed(&finals), "in every committed entry on every disk"),
+        judged("State Machine Safety", committed(logs), "in every committed entry on every disk"),
     ];
     if figures.advances > 0 {
         properties.push(judged("committed on a quorum", unfounded, "in every sample of a leader"));
@@ -68,7 +68,8 @@ struct Log<'a> {
     term: u64,
     vote: Option<&'a String>,
     commit: u64,
-    snapshot: u64,
+    /// Last entry that the latest snapshot covers.
+    snapshot: Id,
     entries: Vec<Entry<'a>>,
     /// Entries of each truncation.
     truncated: Vec<Vec<Entry<'a>>>,
@@ -91,6 +92,8 @@ impl<'a> Log<'a> {
             DiskWrite::State { term, vote, commit } => {
                 (self.term, self.vote, self.commit) = (*term, vote.as_ref(), *commit);
             }
+            DiskWrite::Entry { index, .. } | DiskWrite::Snapshot { index, .. }
+                if *index <= self.snapshot.0 => {}
             DiskWrite::Entry { index, term, value, digest } => {
                 let keep = self.entries.partition_point(|((own, _), ..)| own < index);
                 let removed = self.entries.split_off(keep);
@@ -99,13 +102,24 @@ impl<'a> Log<'a> {
                 }
                 self.entries.push(((*index, *term), value, *digest));
             }
-            DiskWrite::Snapshot { index, .. } => {
-                if self.entries.last().is_none_or(|((last, _), ..)| last < index) {
+            DiskWrite::Snapshot { index, term } => {
+                // The log stays only if it has the snapshot's last entry (§7).
+                if self.term_at(*index) != Some(*term) {
                     self.entries.clear();
                 }
-                self.snapshot = *index;
+                self.snapshot = (*index, *term);
             }
         }
+    }
+
+    /// Returns the term of the entry with this index, if the log or its snapshot shows it.
+    fn term_at(&self, index: u64) -> Option<u64> {
+        let at = self.entries.binary_search_by_key(&index, |((own, _), ..)| *own).ok();
+        at.map(|at| self.entries[at].0.1).or((self.snapshot.0 == index).then_some(self.snapshot.1))
+    }
+
+    fn committed(&self) -> impl Iterator<Item = &Entry<'a>> {
+        self.entries.iter().filter(|((index, _), ..)| *index <= self.commit)
     }
 }
 
@@ -123,30 +137,43 @@ fn votes(logs: &Logs) -> Option<String> {
 
 /// Returns two servers whose logs have the same entry with another content or after another entry, if there are any.
 fn matching(logs: &Logs) -> Option<String> {
-    let mut known: BTreeMap<Id, (&String, u64, Option<Id>)> = BTreeMap::new();
+    let mut known: BTreeMap<Id, (&String, u64, Option<u64>)> = BTreeMap::new();
     for (server, writes) in logs {
         let mut log = Log::default();
         for write in writes {
             log.apply(write);
             let DiskWrite::Entry { index, term, digest, .. } = write else { continue };
-            let before = log.entries.len().checked_sub(2).map(|at| log.entries[at].0);
+            let before = log.term_at(index.saturating_sub(1));
             let (first, other, preceding) = known.entry((*index, *term)).or_insert((server, *digest, before));
             let is_same = other == digest && preceding.zip(before).is_none_or(|(one, other)| one == other);
             if !is_same {
                 return Some(format!("{first} and {server} disagree about entry {index} of term {term}"));
             }
+            *preceding = preceding.or(before);
         }
     }
     None
 }
 
 /// Returns two servers that committed different entries with the same index, if there are any.
-fn committed(finals: &BTreeMap<&String, Log<'_>>) -> Option<String> {
-    let mut known: BTreeMap<u64, (&String, u64, u64)> = BTreeMap::new();
-    for (server, log) in finals {
-        for ((index, term), _, digest) in log.entries.iter().filter(|((index, _), ..)| *index <= log.commit) {
-            let (first, other, content) = known.entry(*index).or_insert((server, *term, *digest));
-            if (*other, *content) != (*term, *digest) {
+/// Entries with the same index and term are compared by [`matching`].
+fn committed(logs: &Logs) -> Option<String> {
+    let mut known: BTreeMap<u64, (&String, u64)> = BTreeMap::new();
+    for (server, writes) in logs {
+        let (mut log, mut ids) = (Log::default(), Vec::new());
+        for write in writes {
+            if let DiskWrite::Snapshot { index, term } = write {
+                ids.push((*index, *term));
+                if log.term_at(*index) != Some(*term) {
+                    // The snapshot replaces these entries.
+                    ids.extend(log.committed().map(|(id, ..)| *id));
+                }
+            }
+            log.apply(write);
+        }
+        for (index, term) in ids.into_iter().chain(log.committed().map(|(id, ..)| *id)) {
+            let (first, other) = known.entry(index).or_insert((server, term));
+            if *other != term {
                 return Some(format!("{first} and {server} committed different entries with index {index}"));
             }
         }
@@ -158,6 +185,7 @@ fn committed(finals: &BTreeMap<&String, Log<'_>>) -> Option<String> {
 fn figures(run: &Run, logs: &Logs, finals: &BTreeMap<&String, Log<'_>>) -> Figures {
     let faults = run.faults.iter().map(FaultLine::at_us).collect();
     let mut figures = Figures::new(faults);
+    let all: BTreeMap<u64, _> = finals.values().flat_map(Log::committed).map(|own| (own.0.0, own)).collect();
     for (server, log) in finals {
         let mut own = ServerFigures { applied: log.commit, ..ServerFigures::default() };
         for write in &logs[*server] {
@@ -168,7 +196,9 @@ fn figures(run: &Run, logs: &Logs, finals: &BTreeMap<&String, Log<'_>>) -> Figur
             }
         }
         let mut hasher = DefaultHasher::new();
-        for ((index, term), _, digest) in log.entries.iter().filter(|((index, _), ..)| *index <= log.commit) {
+        // An installed snapshot stands for the entries that the other servers committed.
+        let first = log.entries.first().map_or(log.snapshot.0 + 1, |((index, _), ..)| *index);
+        for ((index, term), _, digest) in all.range(..first).map(|(_, own)| *own).chain(log.committed()) {
             for number in [*index, *term, *digest] {
                 hasher.write_u64(number);
             }
@@ -176,40 +206,40 @@ fn figures(run: &Run, logs: &Logs, finals: &BTreeMap<&String, Log<'_>>) -> Figur
         own.digest = format!("{:016x}", hasher.finish());
         figures.servers.insert((*server).clone(), own);
     }
-    let mut before: BTreeMap<(&str, u64), &Sample> = BTreeMap::new();
-    for own in run.samples.iter().filter(|own| own.role == Some(sample::Role::Leader)) {
-        let (Some(term), Some(to), Some(last)) = (own.term, own.commit, own.last) else { continue };
-        let Some(last_sample) = before.insert((&own.server, term), own) else { continue };
-        let from = last_sample.commit.unwrap_or(to);
-        // The members are asked for after commitIndex. If they changed meanwhile, they do not belong together.
-        if to > from && own.voters == last_sample.voters {
-            let voters = own.voters.iter().flatten();
-            let held = |voter: &String| match own.peer(voter) {
-                _ if *voter == own.server => last,
-                Some(peer) => last.saturating_sub(peer.lag.unwrap_or(last)),
-                None => 0,
-            };
-            let matched: BTreeMap<_, _> = voters.map(|voter| (voter.clone(), held(voter))).collect();
-            let log = finals.get(&own.server);
-            let entry = log.and_then(|log| log.entries.iter().find(|((index, _), ..)| *index == to));
-            figures.add(Commit {
-                at_us: own.at_us,
-                server: own.server.clone(),
-                term,
-                from,
-                to,
-                entry_term: entry.map_or(term, |((_, term), ..)| *term),
-                quorum: matched.len() as u64 / 2 + 1,
-                matched,
-            });
+    let mut latest: BTreeMap<&str, &Sample> = BTreeMap::new();
+    for own in run.samples.iter().filter(|own| own.reachable) {
+        let before = latest.insert(&own.server, own);
+        if let Some(commit) = finals.get(&own.server).and_then(|log| advance(before, own, log)) {
+            figures.add(commit);
         }
     }
     figures.keep_last_advance();
     figures
 }
 
+/// Returns how a leader advanced commitIndex since the server's previous sample, in which it may have had any role.
+fn advance(before: Option<&Sample>, own: &Sample, log: &Log<'_>) -> Option<Commit> {
+    let (term, to, last) = (own.term?, own.commit?, own.last?);
+    let from = before.and_then(|before| before.commit).unwrap_or(0);
+    // The members are asked for after commitIndex. If they changed meanwhile, they do not belong together.
+    let has_changed = before.is_some_and(|before| before.voters != own.voters);
+    // A new leader may have learned its commitIndex from its predecessor.
+    let is_new = before.is_none_or(|before| (before.role, before.term) != (own.role, own.term));
+    let is_inherited = is_new && log.term_at(to) < Some(term);
+    if own.role != Some(sample::Role::Leader) || to <= from || has_changed || is_inherited {
+        return None;
+    }
+    let held = |voter: &String| {
+        let lag = if *voter == own.server { 0 } else { own.peer(voter)?.lag? };
+        Some((voter.clone(), last.saturating_sub(lag)))
+    };
+    let matched: BTreeMap<_, _> = own.voters.iter().flatten().map(held).collect::<Option<_>>()?;
+    let (entry_term, quorum) = (log.term_at(to).unwrap_or(term), matched.len() as u64 / 2 + 1);
+    Some(Commit { at_us: own.at_us, server: own.server.clone(), term, from, to, entry_term, quorum, matched })
+}
+
 /// Returns the events of the run, each with the states of the servers after it.
-fn events<'a>(run: &Run, logs: &'a Logs, figures: &Figures) -> Events {
+fn events(run: &Run, logs: &Logs, figures: &Figures) -> Events {
     let mut list: Vec<Event> = run.events.iter().filter_map(|own| event(own, logs)).collect();
     let starts = run.faults.iter().filter(|fault| fault.verb == "start").filter_map(|fault| {
         let server = fault.server.clone()?;
@@ -229,26 +259,50 @@ fn events<'a>(run: &Run, logs: &'a Logs, figures: &Figures) -> Events {
         ..new(own.at_us, Kind::Commit, &own.server, format!("{} commits index {}", own.server, own.to))
     }));
     list.sort_by_key(|event| event.at);
+    list.push(Event { at: run.end_us, label: "the run ends".into(), ..Event::default() });
     let since = first_seen(run);
-    let server = |(server, writes): (&'a String, &'a Vec<DiskWrite>)| Shown {
-        server,
-        writes,
-        log: Log::default(),
-        state: ServerState::default(),
-    };
-    let mut servers: Vec<_> = logs.iter().map(server).collect();
-    for event in &mut list {
-        for own in &mut servers {
-            let Some(state) = own.state(run, &since, event.at) else { continue };
-            if own.state != state {
-                event.after.insert(own.server.clone(), state.clone());
-                own.state = state;
+    for (server, writes) in logs {
+        let (mut own, mut shown) = (Shown { server, writes, done: 0, log: Log::default() }, None);
+        let pins = pins(run, &list, server, writes);
+        for (place, event) in list.iter_mut().enumerate() {
+            let at_least = pins.get(&place).copied().unwrap_or(0);
+            let at_most = pins.range(place..).next().map_or(writes.len(), |(_, count)| *count);
+            let state = own.state(run, &since, event.at, (at_least, at_most));
+            if state != shown {
+                event.after.extend(state.clone().map(|state| (server.clone(), state)));
+                shown = state;
             }
         }
     }
     let mut events = Events::new(true, BTreeSet::new());
+    events.end = list.pop();
     events.list = list;
     events
+}
+
+/// Returns the places of the events after which the number of a server's writes is known exactly, with this number: just
+/// before a truncation, at it, and at the end. Samples are too far apart to show that.
+fn pins(run: &Run, list: &[Event], server: &String, writes: &[DiskWrite]) -> BTreeMap<usize, usize> {
+    let mut pins = BTreeMap::from([(list.len() - 1, writes.len())]);
+    let lines = run.events.iter().filter(|own| own.event.server == *server && own.event.kind == "truncated");
+    let is_own = |event: &Event| event.kind == Kind::Truncate && event.server.as_ref() == Some(server);
+    let (mut log, mut truncations) = (Log::default(), Vec::new());
+    for (count, write) in writes.iter().enumerate() {
+        log.apply(write);
+        truncations.extend(log.truncated.pop().map(|removed| (removed[0].0.0, count)));
+    }
+    for (line, place) in lines.zip((0..list.len()).filter(|place| is_own(&list[*place]))) {
+        if let Some(at) = truncations.iter().position(|(index, _)| Some(*index) == truncated_from(line)) {
+            let (_, count) = truncations.remove(at);
+            pins.extend([(place.saturating_sub(1), count), (place, count + 1)]);
+        }
+    }
+    pins
+}
+
+/// Returns the index of the first entry that was truncated.
+fn truncated_from(line: &EventLine) -> Option<u64> {
+    line.event.text.split("index ").nth(1)?.split(' ').next()?.parse().ok()
 }
 
 fn new(at: u64, kind: Kind, server: &str, label: String) -> Event {
@@ -281,7 +335,7 @@ fn event(line: &EventLine, logs: &Logs) -> Option<Event> {
 /// Describes the entries that a server truncated, if its disk shows them.
 fn removed(line: &EventLine, logs: &Logs) -> Option<String> {
     let server = &line.event.server;
-    let index: u64 = line.event.text.split("index ").nth(1)?.split(' ').next()?.parse().ok()?;
+    let index = truncated_from(line)?;
     let log = Log::replay(logs.get(server)?);
     let removed = log.truncated.into_iter().find(|own| own[0].0.0 == index)?;
     let ((index, term), value, _) = removed[0];
@@ -309,15 +363,21 @@ fn first_seen(run: &Run) -> BTreeMap<(u64, u64), u64> {
 /// A server whose states are derived one after another.
 struct Shown<'a> {
     server: &'a String,
-    /// Writes that come later.
     writes: &'a [DiskWrite],
+    /// Number of the writes that are in `log`.
+    done: usize,
     log: Log<'a>,
-    state: ServerState,
 }
 
 impl Shown<'_> {
     /// Returns the state at a moment, which must not be earlier than the last one. `None` if the server was not seen yet.
-    fn state(&mut self, run: &Run, since: &BTreeMap<(u64, u64), u64>, at: u64) -> Option<ServerState> {
+    fn state(
+        &mut self,
+        run: &Run,
+        since: &BTreeMap<(u64, u64), u64>,
+        at: u64,
+        writes: (usize, usize),
+    ) -> Option<ServerState> {
         let samples = run.samples[..run.samples.partition_point(|own| own.at_us <= at)].iter();
         let sample: &Sample = samples.rev().find(|own| own.server == *self.server && own.reachable)?;
         let events = run.events[..run.events.partition_point(|own| own.at_us <= at)].iter();
@@ -327,8 +387,8 @@ impl Shown<'_> {
             Some(event) => (event.role()?, event.event.term),
             None => (sample.role?, sample.term?),
         };
-        let commit = sample.commit?;
-        self.advance((term, commit), since, at);
+        self.advance((term, sample.commit?), since, at, writes);
+        let commit = sample.commit?.max(self.log.commit);
         let entry = |((index, term), value, _): &Entry<'_>| LogEntry {
             index: *index,
             term: *term,
@@ -355,27 +415,34 @@ impl Shown<'_> {
             log: entries.iter().map(entry).collect(),
             commit,
             applied: sample.applied.unwrap_or(commit),
-            snapshot: Some(self.log.snapshot).filter(|index| *index > 0),
+            snapshot: Some(self.log.snapshot.0).filter(|index| *index > 0),
             members: sample.voters.as_ref().map(|voters| format!("{{{}}}", voters.join(" "))),
             ..ServerState::default()
         })
     }
 
-    /// Applies all writes up to this term and commitIndex.
-    fn advance(&mut self, (term, commit): (u64, u64), since: &BTreeMap<(u64, u64), u64>, at: u64) {
+    /// Applies all writes up to this term and commitIndex, within the limits of their total number.
+    fn advance(
+        &mut self,
+        (term, commit): (u64, u64),
+        since: &BTreeMap<(u64, u64), u64>,
+        at: u64,
+        (at_least, at_most): (usize, usize),
+    ) {
         let exists = |index: u64, term: u64| {
             let seen = since.range((term, index)..=(term, u64::MAX)).next();
             seen.is_none_or(|(_, seen)| *seen <= at)
         };
-        while let Some((write, later)) = self.writes.split_first() {
+        while let Some(write) = self.writes[..at_most].get(self.done) {
             match write {
+                _ if self.done < at_least => self.log.apply(write),
                 DiskWrite::State { term: own, commit: index, .. } if (*own, *index) > (term, commit) => {
                     return;
                 }
                 DiskWrite::Entry { index, term: own, .. } if *own > term || !exists(*index, *own) => return,
                 _ => self.log.apply(write),
             }
-            self.writes = later;
+            self.done += 1;
         }
     }
 }

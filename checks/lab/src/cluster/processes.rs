@@ -95,6 +95,8 @@ pub struct Server {
     is_edited: bool,
     /// Latest process, running or ended. `None` before the first start.
     incarnation: Option<Arc<Incarnation>>,
+    /// Lock that is held while a sample is taken, so that samples stay in order.
+    sampling: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl<S: System> Processes<S> {
@@ -117,6 +119,11 @@ impl<S: System> Processes<S> {
             stops_clients: watch::Sender::new(false),
             run,
         })
+    }
+
+    /// Returns whether the servers are another system's, and not raftlab's own.
+    fn is_foreign(&self) -> bool {
+        self.system.version().is_some()
     }
 
     fn servers(&self) -> MutexGuard<'_, BTreeMap<NodeId, Server>> {
@@ -217,6 +224,7 @@ impl<S: System> Backend for Arc<Processes<S>> {
             is_founder,
             is_edited: false,
             incarnation: None,
+            sampling: Arc::default(),
         };
         self.servers().insert(server, new);
         S::add(self, server)
@@ -225,6 +233,10 @@ impl<S: System> Backend for Arc<Processes<S>> {
     fn set_join_mode(&self, server: NodeId, join: JoinMode) {
         self.update(server, |server| {
             server.is_edited = true;
+            if self.is_foreign() {
+                // Other systems read their initial voters only if they have no data.
+                (server.data_dir, server.wal_dir) = (server.data_dir.join("edited"), None);
+            }
             server.is_founder = matches!(join, JoinMode::InitialVoters(_));
             if let JoinMode::InitialVoters(voters) = join {
                 server.knows = voters;
@@ -311,6 +323,10 @@ impl<S: System> Backend for Arc<Processes<S>> {
     fn read_metrics(&self, server: NodeId) -> Pending<'_, ()> {
         Box::pin(async move {
             let Ok(mut connection) = self.connect(server) else { return };
+            if self.is_foreign() && self.run.is_ending() {
+                // Only samples show matchIndex, and the last leader may be younger than the latest one.
+                follow::take_sample(self, server, &mut connection).await;
+            }
             let page = connection.metrics().await.ok();
             S::count_faults(self, server, page.as_deref());
             if let Some(page) = page {

@@ -25,6 +25,9 @@ use crate::scenario::{Fault, Scenario};
 /// Subdirectory of a run for the servers' journals.
 pub const JOURNALS: &str = "journals";
 
+/// Subdirectory of a run for [`Samples::Scrapes`].
+pub const SCRAPES: &str = "scrapes";
+
 /// Interval between two samples of a server's status and metrics, in microseconds.
 pub const SAMPLES_EVERY_US: u64 = 200_000;
 
@@ -41,13 +44,13 @@ pub struct Settings {
     pub flags: Vec<String>,
     /// Whether the servers write journals.
     pub is_recorded: bool,
-    /// Samples that are taken of simulated servers.
+    /// Samples that are taken of the servers.
     pub samples: Samples,
     /// Scenario; `None` if a person controls the cluster.
     pub scenario: Option<Scenario>,
 }
 
-/// Samples that are taken of simulated servers at regular times. Of real servers, all are taken.
+/// Samples that are taken of servers at regular times. Of real servers, all are taken, or scrapes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Samples {
     /// No samples.
@@ -56,6 +59,8 @@ pub enum Samples {
     Status,
     /// Status and metrics, which reports need. The metrics take most of the time of a simulation.
     All,
+    /// What production has instead: pages of metrics and logs as files, while clients work. Only for real servers.
+    Scrapes,
 }
 
 /// The files of a run, and data that is collected in memory until the run ends.

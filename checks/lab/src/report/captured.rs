@@ -144,7 +144,8 @@ fn commits(told: &Told, figures: &Figures) -> String {
 fn faults(told: &Told) -> String {
     lines(told.judgements.faults.iter().flatten().map(|own| {
         let mark = if own.fired > 0 { '✔' } else { '✗' };
-        format!("  {mark} {}: fired {} times", own.fault, grouped(own.fired))
+        let times = if own.fired == 1 { "once".into() } else { format!("{} times", grouped(own.fired)) };
+        format!("  {mark} {}: fired {times}", own.fault)
     }))
 }
 

@@ -115,7 +115,12 @@ pub const VERBS: &[Verb] = &[
         "delays every fsync by this time, plus a random time up to the jitter",
     ),
     verb(Group::Fault, "stall-disk", "stall-disk SERVER", "blocks every fsync"),
-    verb(Group::Fault, "fail-write", "fail-write SERVER", "makes the next write to a disk fail (simulator)"),
+    verb(
+        Group::Fault,
+        "fail-write",
+        "fail-write SERVER",
+        "makes the next write to a disk fail (not with --on udp)",
+    ),
     verb(Group::Fault, "skew", "skew SERVER 110%", "sets the speed of a clock; 100% is correct"),
     verb(Group::Fault, "jump", "jump SERVER +5s", "makes a clock jump; with a minus, it stops for that long"),
     verb(

@@ -8,7 +8,9 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::EXIT_TIMEOUT;
-use super::support::{all_output, fresh_dir, is_running, lab, run_lab, wait_until};
+use super::support::{
+    all_output, check_truncated, fresh_dir, is_running, lab, run_lab, run_patiently, run_script, wait_until,
+};
 
 /// Returns whether etcd and strace are installed. If not, says so, although the test passes.
 fn can_run() -> bool {
@@ -31,24 +33,25 @@ fn scenarios_run_on_etcd() {
         return;
     }
     let home = fresh_dir("etcd");
-    let run = |scenario: &str, exit: i32, expected: &[&str]| {
-        let output = run_lab(&home, &["run", scenario, "--on", "etcd", "--dir", scenario]);
-        let text = all_output(&output);
-        assert_eq!(output.status.code(), Some(exit), "{scenario}\n{text}");
-        for expected in expected {
-            assert!(text.contains(expected), "{scenario}: {expected}\n{text}");
-        }
-    };
-    // A partition, a crash, and what etcd's log and disk show about them.
-    run("truncated", 0, &["✗ isolate n1", "n1 deletes an uncommitted entry: x=lost"]);
-    let evidence = fs::read_to_string(home.join("truncated/evidence.txt")).expect("evidence");
-    for expected in ["✔ Log Matching", "✔ linearizability", "✔ isolate n1 (link_cut): fired"] {
-        assert!(evidence.contains(expected), "{expected}\n{evidence}");
-    }
-    run("membership", 0, &["{n1 n2 n3 n4 n5}: quorum 3 of 5"]);
+    check_truncated(&home, "etcd");
+    let evidence = run_patiently(&home, "membership", "etcd");
+    assert!(evidence.contains("{n1 n2 n3 n4 n5}: quorum 3 of 5"), "{evidence}");
     // A slow disk. Debian's version waits for it.
-    run("lost-write", 0, &["VERDICT VERIFIED"]);
-    run("lease", 3, &["`skew n1 5%` is not applicable to etcd, because"]);
+    run_patiently(&home, "lost-write", "etcd");
+    let output = run_lab(&home, &["run", "lease", "--on", "etcd"]);
+    let text = all_output(&output);
+    assert_eq!(output.status.code(), Some(3), "{text}");
+    assert!(text.contains("`skew n1 5%` is not applicable to etcd, because"), "{text}");
+}
+
+#[test]
+fn etcd_stops_after_a_failed_write() {
+    if can_run() {
+        let script = "up 1\nput x 1 as first\nexpect first done within 30s\n\
+                      fail-write n1\nput x 2\nexpect n1 down within 30s\ndown\n";
+        let evidence = run_script(&fresh_dir("etcd-fails"), "fails", script, "etcd");
+        assert!(evidence.contains("✔ fail-write n1 (disk_fail): fired once"), "{evidence}");
+    }
 }
 
 #[test]

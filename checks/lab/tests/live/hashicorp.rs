@@ -1,10 +1,9 @@
 //! Scenarios on hashicorp/raft.
 
-use std::fs;
 use std::io::Write;
 use std::path::Path;
 
-use super::support::{all_output, fresh_dir, run_lab};
+use super::support::{all_output, check_truncated, fresh_dir, run_lab};
 
 /// Directory of Debian's package.
 const LIBRARY: &str = "/usr/share/gocode/src/github.com/hashicorp/raft-boltdb";
@@ -19,14 +18,7 @@ fn scenarios_run_on_hashicorp_raft() {
         return;
     }
     let home = fresh_dir("hashicorp");
-    let output = run_lab(&home, &["run", "truncated", "--on", "hashicorp", "--dir", "truncated"]);
-    let text = all_output(&output);
-    assert_eq!(output.status.code(), Some(0), "{text}");
-    assert!(text.contains("n1 deletes an uncommitted entry: x=lost"), "{text}");
-    let evidence = fs::read_to_string(home.join("truncated/evidence.txt")).expect("evidence");
-    for expected in ["✔ Log Matching", "✔ committed on a quorum", "✔ linearizability"] {
-        assert!(evidence.contains(expected), "{expected}\n{evidence}");
-    }
+    check_truncated(&home, "hashicorp");
     let output = run_lab(&home, &["run", "rejoin-quiet", "--on", "hashicorp"]);
     let text = all_output(&output);
     assert_eq!(output.status.code(), Some(3), "{text}");

@@ -7,13 +7,14 @@ use std::process::{Child, ChildStdout, Command, Output, Stdio};
 use std::sync::mpsc::channel;
 use std::time::{Duration, Instant};
 
+use raftlab_lab::scenario::library;
 use serde_json::Value;
 
 /// Server flags with short timeouts, for short tests.
 pub const FAST: [&str; 5] = ["--", "--heartbeat-interval", "40ms", "--election-timeout", "400ms"];
 
-/// Time after which a command counts as stuck.
-const COMMAND_TIMEOUT: Duration = Duration::from_secs(100);
+/// Time after which a command counts as stuck. It may have to build a program first.
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// A running `lab up`, the supervisor of a cluster.
 pub struct Lab {
@@ -46,6 +47,43 @@ pub fn run_lab(dir: &Path, args: &[&str]) -> Output {
     std::thread::spawn(move || sender.send(child.wait_with_output()));
     let output = receiver.recv_timeout(COMMAND_TIMEOUT);
     output.unwrap_or_else(|_| panic!("{args:?}, process {pid}, does not end")).expect("its output")
+}
+
+/// Runs a built-in scenario on another system, and returns its evidence. Every expectation gets 30 s: the test machine
+/// may be busy, and elections may need several rounds.
+pub fn run_patiently(home: &Path, name: &str, on: &str) -> String {
+    let script = library::find(name).expect("a scenario").to_string();
+    let patient = |line: &str| match line.split_once(" within ") {
+        Some((expected, _)) => format!("{expected} within 30s\n"),
+        None => format!("{line}\n"),
+    };
+    run_script(home, name, &script.lines().map(patient).collect::<String>(), on)
+}
+
+/// Runs a script on another system, and returns its evidence. The run must succeed.
+pub fn run_script(home: &Path, name: &str, script: &str, on: &str) -> String {
+    let file = format!("{name}.scenario");
+    fs::create_dir_all(home).expect("a directory");
+    fs::write(home.join(&file), script).expect("a file");
+    let output = run_lab(home, &["run", &file, "--on", on, "--dir", name]);
+    assert_eq!(output.status.code(), Some(0), "{name}\n{}", all_output(&output));
+    fs::read_to_string(home.join(name).join("evidence.txt")).expect("evidence")
+}
+
+/// Runs `truncated` on another system: a partition, a crash, and what the logs and disks show about them.
+pub fn check_truncated(home: &Path, on: &str) {
+    let evidence = run_patiently(home, "truncated", on);
+    for expected in [
+        "n1 deletes an uncommitted entry: x=lost",
+        "✔ isolate n1 (link_cut): fired",
+        "✔ Log Matching",
+        "✔ committed on a quorum",
+        "✔ linearizability",
+    ] {
+        assert!(evidence.contains(expected), "{expected}\n{evidence}");
+    }
+    let has_lost = |row: &str| evidence.lines().any(|line| line.contains(row) && line.contains("x=lost"));
+    assert!(has_lost("n1 before") && !has_lost("n1 after"), "{evidence}");
 }
 
 impl Lab {

@@ -49,7 +49,10 @@ pub fn client<S: System>(
         Some(server) => vec![processes.server(server)?.http],
         None => processes.endpoints(),
     };
-    S::client(&endpoints, options(in_session, 0))
+    // A write without a session cannot be repeated, so giving up early would only make its outcome unknown.
+    let waits = processes.is_foreign() && !(in_session && S::HAS_SESSIONS);
+    let attempt_timeout = if waits { REQUEST_TIMEOUT } else { ATTEMPT_TIMEOUT };
+    S::client(&endpoints, Options { attempt_timeout, ..options(in_session, 0) })
 }
 
 /// Sends a request from a new client, and records the outcome when it is known.

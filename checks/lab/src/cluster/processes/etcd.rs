@@ -153,6 +153,8 @@ impl System for Etcd {
 
     const LOG_DIR: &'static str = "member/wal";
 
+    const HAS_SESSIONS: bool = false;
+
     const ADDS_BEFORE_START: bool = true;
 
     fn version(&self) -> Option<String> {

@@ -1,10 +1,11 @@
 //! Observation of running servers: several samples per second, and their events.
 
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::Read;
 use std::sync::Arc;
 use std::time::Duration;
 
+use raftlab_client::client::Server as Connection;
 use raftlab_core::NodeId;
 use raftlab_node::api::EventDocument;
 
@@ -12,10 +13,13 @@ use super::Processes;
 use super::incarnation::{self, Incarnation};
 use super::system::System;
 use crate::cluster::backend::Backend;
-use crate::cluster::recording::SAMPLES_EVERY_US;
+use crate::cluster::recording::{SAMPLES_EVERY_US, SCRAPES, Samples};
 
 /// Interval at which logs are read.
 const READS_EVERY: Duration = Duration::from_millis(50);
+
+/// Interval at which pages of metrics are saved.
+const SCRAPES_EVERY: Duration = Duration::from_secs(1);
 
 /// Starts to record a server's samples and events. This continues in the background until the run ends.
 pub fn follow<S: System>(processes: &Arc<Processes<S>>, server: NodeId) {
@@ -49,7 +53,10 @@ pub async fn read_log<S: System>(
 /// Waits until a process ends. If the supervisor did not end it, records that as a crash. The process is not restarted.
 pub async fn report_end<S: System>(processes: Arc<Processes<S>>, name: NodeId, process: Arc<Incarnation>) {
     let Some(status) = process.ended().await else { return };
-    if !process.is_asked_to_end() && S::ADDS_BEFORE_START && status.success() {
+    if processes.outside.take_failed_write(name) && !process.is_asked_to_end() {
+        let (run, text) = (&processes.run, format!("{name} stops: a write to its disk failed"));
+        run.add_crash(run.now(), ("crash", None), name, &text, Some(process.number()));
+    } else if !process.is_asked_to_end() && S::ADDS_BEFORE_START && status.success() {
         // Such a system stops a server that was removed.
         processes.run.add_fault(
             processes.run.now(),
@@ -74,7 +81,9 @@ async fn until_the_end<S: System>(processes: Arc<Processes<S>>, work: impl Futur
 }
 
 async fn sample<S: System>(processes: Arc<Processes<S>>, server: NodeId) {
-    let mut interval = tokio::time::interval(Duration::from_micros(SAMPLES_EVERY_US));
+    let is_scraped = processes.run.settings.samples == Samples::Scrapes;
+    let every = if is_scraped { SCRAPES_EVERY } else { Duration::from_micros(SAMPLES_EVERY_US) };
+    let mut interval = tokio::time::interval(every);
     interval.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     let Ok(mut connection) = processes.connect(server) else { return };
     let run = &processes.run;
@@ -84,12 +93,42 @@ async fn sample<S: System>(processes: Arc<Processes<S>>, server: NodeId) {
             // The server was removed.
             return;
         }
-        let answer = if processes.is_up(server) {
-            processes.observe(server, &mut connection).await.zip(connection.metrics().await.ok())
-        } else {
-            None
-        };
-        S::count_faults(&processes, server, answer.as_ref().map(|(_, page)| page.as_str()));
-        run.add_sample(server, run.now().at_us, answer);
+        if !is_scraped {
+            take_sample(&processes, server, &mut connection).await;
+        } else if run.workload.is_busy() {
+            // If a file cannot be written, the diagnosis says what is missing.
+            let _ = scrape(&processes, server, &mut connection).await;
+        }
     }
+}
+
+/// Saves a server's metrics, and its log so far. As with `curl`, the page is empty if the server does not answer.
+async fn scrape<S: System>(
+    processes: &Processes<S>,
+    server: NodeId,
+    connection: &mut Connection,
+) -> std::io::Result<u64> {
+    let (run, log) = (&processes.run, format!("{server}.log"));
+    let page = connection.metrics().await.unwrap_or_default();
+    let dir = run.dir().join(SCRAPES);
+    fs::create_dir_all(&dir)?;
+    fs::write(dir.join(format!("{server}-{}.prom", run.now().unix_us / 1000)), page)?;
+    fs::copy(run.dir().join(&log), dir.join(log))
+}
+
+/// Records the status and the metrics of a server.
+pub async fn take_sample<S: System>(
+    processes: &Arc<Processes<S>>,
+    server: NodeId,
+    connection: &mut Connection,
+) {
+    let Ok(own) = processes.server(server) else { return };
+    let _turn = own.sampling.lock().await;
+    let answer = if processes.is_up(server) {
+        processes.observe(server, connection).await.zip(connection.metrics().await.ok())
+    } else {
+        None
+    };
+    S::count_faults(processes, server, answer.as_ref().map(|(_, page)| page.as_str()));
+    processes.run.add_sample(server, processes.run.now().at_us, answer);
 }

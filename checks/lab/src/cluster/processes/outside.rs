@@ -4,6 +4,7 @@ mod disk;
 mod proxy;
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
@@ -33,10 +34,12 @@ struct Injector {
     /// Faults of the messages that the server sends.
     links: Links,
     fired: FaultCounters,
-    /// Time at which the last bytes from each other server arrived.
+    /// Time at which the last bytes that arrived from each other server were sent.
     heard: Mutex<BTreeMap<NodeId, Instant>>,
     disk: Mutex<DiskFault>,
     tracer: tokio::sync::Mutex<Option<Tracer>>,
+    /// True if a write of the current process has failed.
+    has_failed_write: AtomicBool,
 }
 
 impl Outside {
@@ -48,6 +51,7 @@ impl Outside {
                 heard: Mutex::default(),
                 disk: Mutex::default(),
                 tracer: tokio::sync::Mutex::default(),
+                has_failed_write: AtomicBool::default(),
             })
         };
         Arc::clone(lock(&self.0).entry(server).or_insert_with(new))
@@ -58,12 +62,17 @@ impl Outside {
         lock(&self.0).values().for_each(|injector| injector.links.heal());
     }
 
+    /// Returns whether a write of a server has failed since the last call.
+    pub fn take_failed_write(&self, server: NodeId) -> bool {
+        self.of(server).has_failed_write.swap(false, Ordering::Relaxed)
+    }
+
     /// Returns whether the disk of a server is slow or stalled.
     pub fn is_disk_slow(&self, server: NodeId) -> bool {
         *lock(&self.of(server).disk) != DiskFault::default()
     }
 
-    /// Returns the time since the last bytes from one server arrived at another one, in milliseconds.
+    /// Returns the time since one server sent the last bytes that arrived at another one, in milliseconds.
     pub fn heard_ms_ago(&self, server: NodeId, from: NodeId) -> Option<u64> {
         let heard = lock(&self.of(server).heard).get(&from).copied()?;
         // Rounded up: a server must not seem to have heard something later than it has.
@@ -93,7 +102,10 @@ pub fn lacks(fault: &Fault) -> Option<&'static str> {
         Fault::Deliver { .. } | Fault::Drop { .. } => "its messages are bytes in a TCP connection",
         Fault::Timeout(_) => "its election timer cannot be reached from outside",
         Fault::Link { fault, .. } if fault.duplicate > 0.0 => "TCP removes duplicates",
-        Fault::EditCluster { .. } => "after its first start, it ignores --initial-cluster",
+        // A server can lose its data and found a cluster of its own.
+        Fault::EditCluster { server, initial_voters } if initial_voters[..] != [*server] => {
+            "after its first start, it ignores --initial-cluster"
+        }
         Fault::Propose(_) => "a server must be a member before its first start",
         _ => return None,
     })
@@ -140,7 +152,12 @@ pub async fn inject<S: System>(processes: &Arc<Processes<S>>, injection: Injecti
             *lock(&outside.of(server).disk) = fault;
             repeat(processes, server).await?;
         }
-        Injection::FailWrite(server) => disk::fail(processes, server).await?,
+        Injection::FailWrite(server) => {
+            // A process has only one tracer, so this fault replaces a slow disk.
+            *lock(&outside.of(server).disk) = DiskFault::default();
+            release(processes, server).await;
+            *outside.of(server).tracer.lock().await = Some(disk::fail(processes, server).await?);
+        }
         Injection::Heal => {
             outside.heal_links();
             for server in processes.run.servers() {

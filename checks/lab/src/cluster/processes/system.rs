@@ -36,6 +36,9 @@ pub trait System: fmt::Debug + Send + Sync + Sized + 'static {
     /// Directory of the log in a server's data directory, unless it was moved.
     const LOG_DIR: &'static str;
 
+    /// True if a client can repeat a write without the risk that it is executed twice.
+    const HAS_SESSIONS: bool = true;
+
     /// True if a server must be a member of the cluster before its first start.
     const ADDS_BEFORE_START: bool = false;
 

@@ -69,6 +69,9 @@ impl LogReader {
             "failed to contact quorum of nodes, stepping down" => {
                 self.reason = because(RoleReason::NoMajority);
             }
+            "peer has newer term, stopping replication" if self.role == "leader" => {
+                self.reason = Some("a follower has a newer term (§5.1)".into());
+            }
             "failed to commit logs" => self.reason = Some("its disk failed".into()),
             "removed ourself, transitioning to follower" => self.reason = because(RoleReason::Removed),
             "entering candidate state" => {
@@ -88,10 +91,9 @@ impl LogReader {
             "new leader" => return Some(("leader", format!("{} leads", text("leader")))),
             "new configuration" => return Some(("members", text("members").into())),
             "clearing log suffix" => {
-                let (from, to) = (&line["from"], &line["to"]);
-                let text = format!(
-                    "entries from index {from} to {to} truncated: conflict with the leader's log (§5.3)"
-                );
+                let from = &line["from"];
+                let text =
+                    format!("entries from index {from} truncated: conflict with the leader's log (§5.3)");
                 return Some(("truncated", text));
             }
             "snapshot complete up to" => {

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use raftlab_check::failure::Failure;
@@ -27,7 +28,10 @@ const STALLS_FOR: Duration = Duration::from_secs(24 * 3600);
 /// Time in which `strace` must attach to a process.
 const ATTACHES_WITHIN: Duration = Duration::from_secs(5);
 
-/// A disk that is slow until this is stopped.
+/// Counter of syncs that failed.
+const DISK_FAIL: &str = "disk_fail";
+
+/// A disk that is faulty until this is stopped.
 #[derive(Debug)]
 pub struct Tracer {
     stops: watch::Sender<bool>,
@@ -74,9 +78,31 @@ pub async fn slow_down<S: System>(
 }
 
 /// Makes the next sync of a server's log fail.
-pub async fn fail<S: System>(processes: &Processes<S>, server: NodeId) -> Result<(), Failure> {
-    let fails = ["-e", "trace=fdatasync", "-e", "inject=fdatasync:error=EIO:when=1"];
-    Traced::new(processes, server)?.attach(&fails).await.map(drop)
+///
+/// `strace` counts calls for each thread, and Go moves its work between threads. So the failed call is held back until
+/// `strace` has ended, and no later one can fail.
+pub async fn fail<S: System>(processes: &Processes<S>, server: NodeId) -> Result<Tracer, Failure> {
+    let mut traced = Traced::new(processes, server)?;
+    // The first file is the log.
+    traced.files.truncate(1);
+    let failed = traced.lines(&["(INJECTED)"]);
+    let fails = format!("inject=fdatasync:error=EIO:delay_exit={}", micros(STALLS_FOR));
+    let strace = traced.attach(&["-e", "trace=fdatasync", "-e", &fails]).await?;
+    let (run, injector) = (Arc::clone(&processes.run), processes.outside.of(server));
+    run.fault_counts().expect(&format!("fail-write {server}"), vec![server], DISK_FAIL);
+    let (stops, stopped) = watch::channel(false);
+    let work = tokio::spawn(async move {
+        let has_failed = || traced.lines(&["(INJECTED)"]) > failed;
+        while !has_failed() && !*stopped.borrow() {
+            tokio::time::sleep(LOOKS_EVERY).await;
+        }
+        if has_failed() {
+            run.fault_counts().count(server, DISK_FAIL);
+            injector.has_failed_write.store(true, Ordering::Relaxed);
+        }
+        strace.stop(|_| true).await;
+    });
+    Ok(Tracer { stops, work })
 }
 
 impl Tracer {
@@ -99,10 +125,10 @@ async fn keep_slow(
     let kind = if fault.stall { Counter::DiskStall } else { Counter::DiskSlow };
     let is_random = fault.sync_jitter_ms > 0.0 && !fault.stall;
     loop {
-        let delayed = traced.lines(&["(DELAYED)"]);
+        let delayed = traced.halves();
         let has_synced = async {
-            // A write, and then its sync.
-            while !is_random || traced.lines(&["(DELAYED)"]) < delayed + 2 {
+            // A write and its sync, or both syncs of a database.
+            while !is_random || traced.halves() < delayed + 2 {
                 tokio::time::sleep(LOOKS_EVERY).await;
             }
         };
@@ -111,7 +137,9 @@ async fn keep_slow(
             _ = strace.ended() => true,
             () = has_synced => false,
         };
-        strace.stop(|_| true).await;
+        // SIGTERM would make it wait for a server that was killed. The kernel lets delayed calls continue.
+        strace.kill();
+        strace.ended().await;
         let calls = traced.calls();
         (counted..calls).for_each(|_| injector.fired.increment(kind));
         counted = calls;
@@ -175,6 +203,12 @@ impl Traced {
     /// Returns the number of delayed system calls so far.
     fn calls(&self) -> usize {
         self.lines(&["fdatasync(", "write(", "pwrite64("])
+    }
+
+    /// Returns the number of finished system calls that waited for half of a delay.
+    fn halves(&self) -> usize {
+        let output = fs::read_to_string(&self.output).unwrap_or_default();
+        output.lines().filter(|line| line.contains("(DELAYED)") && !line.contains("pwrite64")).count()
     }
 
     /// Returns the number of lines of the output that contain one of these texts.

@@ -126,19 +126,21 @@ async fn pump(
             let length = source.read(&mut segment).await.unwrap_or(0);
             segment.truncate(length);
             // The end of a connection needs a segment, too.
-            latest = latest.max(Instant::now() + sender.pass(to).await);
-            if sends.send((latest, segment)).await.is_err() || length == 0 {
+            let sent = Instant::now();
+            latest = latest.max(sent + sender.pass(to).await);
+            if sends.send((sent, latest, segment)).await.is_err() || length == 0 {
                 return;
             }
         }
     };
     let arrive = async move {
-        while let Some((at, segment)) = arrives.recv().await {
+        while let Some((sent, at, segment)) = arrives.recv().await {
             tokio::time::sleep_until(at.into()).await;
             if segment.is_empty() || sink.write_all(&segment).await.is_err() {
                 return;
             }
-            lock(&receiver.heard).insert(from, Instant::now());
+            // Bytes that were on their way when a link was cut must not count as a later contact.
+            lock(&receiver.heard).entry(from).and_modify(|last| *last = sent.max(*last)).or_insert(sent);
         }
     };
     tokio::join!(send, arrive);

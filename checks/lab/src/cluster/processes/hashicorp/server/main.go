@@ -194,6 +194,7 @@ func (s *state) Apply(entry *raft.Log) interface{} {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
 	s.disk.setCommit(entry.Index)
+	metrics.SetGauge([]string{"raft", "applied_index"}, float32(entry.Index))
 	if command.Op == "open" {
 		s.Sessions[entry.Index] = answered{}
 		return object{"session": entry.Index}
@@ -500,8 +501,11 @@ func (s *server) status() object {
 		return value
 	}
 	last, peers := number("last_log_index"), []object{}
-	if base := number("last_snapshot_index"); base > last {
-		last = base
+	// The commit index is read later than the last index, so it may be higher.
+	for _, key := range []string{"last_snapshot_index", "commit_index"} {
+		if number(key) > last {
+			last = number(key)
+		}
 	}
 	if stats["state"] == raft.Leader.String() {
 		peers = s.transport.status(s.servers(), s.name, number("term"), last)
@@ -841,7 +845,11 @@ func (t *transport) confirm(id raft.ServerID, start time.Time, request *raft.App
 	if matched := request.PrevLogEntry + uint64(len(request.Entries)); response.Success && matched > peer.matched {
 		peer.matched = matched
 	}
-	peer.heard, peer.roundTrip = time.Now(), time.Since(start)
+	// An answer proves contact only since its request: the link may have been cut meanwhile.
+	if start.After(peer.heard) {
+		peer.heard = start
+	}
+	peer.roundTrip = time.Since(start)
 	t.peers[id] = peer
 }
 
@@ -901,7 +909,7 @@ func (t *transport) status(servers []raft.Server, own string, term, last uint64)
 			}
 			status = object{
 				"server": server.ID, "matched": peer.matched, "lag": lag,
-				"heard_ms_ago": time.Since(peer.heard).Milliseconds(), "round_trip_us": peer.roundTrip.Microseconds(),
+				"heard_ms_ago": time.Since(peer.heard).Milliseconds() + 1, "round_trip_us": peer.roundTrip.Microseconds(),
 			}
 		}
 		peers = append(peers, status)

@@ -415,3 +415,14 @@ fn shards_share_all_seeds() {
     assert_eq!(output.status.code(), Some(2));
     assert!(all_output(&output).contains("is not a part"), "{}", all_output(&output));
 }
+
+#[test]
+fn the_lost_write_and_its_counterexample_link_to_each_other() {
+    let files = dir("linked");
+    lab(&["compare", "lost-write", "--vs", "pre-vote=off", "--dir", files.to_str().unwrap()]);
+    let pages = ["index.html", "single-voter-syncs-first.html"];
+    for (from, to) in pages.iter().zip(pages.iter().rev()) {
+        let page = std::fs::read_to_string(files.join(from)).unwrap();
+        assert!(page.contains(&format!("href=\"{to}\"")), "{from} has no link to {to}");
+    }
+}

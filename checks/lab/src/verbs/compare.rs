@@ -103,7 +103,9 @@ pub fn compare(args: &CompareArgs, common: &Common, console: &Console) -> Result
             Some(_) => format!("{} and {}", labels.0, labels.1),
             None => format!("{}: {} or {}", args.scenario, labels.0, labels.1),
         };
-        std::fs::write(&page, overview::page(&title, &[conclusion], &[&parts[..], &[figures]].concat()))
+        let model = (one.scenario == "lost-write").then(|| counterexample(&parent, &title)).transpose()?;
+        let parts: Vec<_> = parts.into_iter().chain([figures]).chain(model).collect();
+        std::fs::write(&page, overview::page(&title, &[conclusion], &parts))
             .map_err(|error| Failure::at(&page, &error))?;
         console.print(&fit(&format!(
             "page    {}\nrerun   lab compare {}{second}{}{}{on} --seed {seed}\n",
@@ -114,6 +116,24 @@ pub fn compare(args: &CompareArgs, common: &Common, console: &Console) -> Result
         )));
     }
     Ok(if one.exit == exit::OK { two.exit } else { one.exit })
+}
+
+/// Writes the page of the counterexample behind `lost-write`, with a link to the comparison. Returns a part that links to
+/// that page.
+fn counterexample(dir: &Path, comparison: &str) -> Result<Part, Failure> {
+    const NAME: &str = "single-voter-syncs-first";
+    let trace = include_str!("../../../../counterexamples/single-voter-syncs-first.trace");
+    let part = |text: &str, to: &str| Part {
+        title: "The model checker finds the lost write in two steps".into(),
+        links: vec![(text.into(), to.into())],
+        ..Part::default()
+    };
+    let steps =
+        Part { evidence: trace.lines().map(String::from).collect(), ..part(comparison, "index.html") };
+    let file = format!("{NAME}.html");
+    std::fs::write(dir.join(&file), overview::page(NAME, &[], &[steps]))
+        .map_err(|error| Failure::at(dir, &error))?;
+    Ok(part(NAME, &file))
 }
 
 fn run(name: &str, set: &[String], dir: &Path, on: On, seed: u64, common: &Common) -> Result<Side, Failure> {

@@ -24,6 +24,9 @@ pub struct RunOptions {
     /// Whether the run is one of several, so that `runs/latest` does not point to it.
     #[arg(skip)]
     pub is_part: bool,
+    /// Whether the servers are watched as in production: see [`Samples::Scrapes`](crate::cluster::recording::Samples).
+    #[arg(skip)]
+    pub is_scraped: bool,
     /// Directory for the files, new or empty [default: runs/TIME-NAME-ID]
     #[arg(long, value_name = "DIR")]
     pub dir: Option<PathBuf>,
@@ -87,6 +90,11 @@ pub enum On {
 }
 
 impl On {
+    /// Returns whether the servers are another system's, and not raftlab's own.
+    pub fn is_foreign(self) -> bool {
+        matches!(self, On::Etcd | On::Hashicorp)
+    }
+
     /// Returns the option `--on` for a command line, after a space. Empty for the simulator, which is the default.
     pub fn typed(self) -> &'static str {
         match self {
@@ -131,6 +139,12 @@ pub struct DrillArgs {
     /// Reveal the cause
     #[arg(long, requires = "number")]
     pub answer: bool,
+    /// Where the servers run; etcd and hashicorp have their own list of incidents
+    #[arg(long, value_enum, default_value_t, value_name = "WHERE")]
+    pub on: On,
+    /// With --on etcd: the program [default: etcd on PATH]
+    #[arg(long, value_name = "PATH")]
+    pub etcd: Option<String>,
     /// Directory for the files, new or empty [default: runs/TIME-drill-ID]
     #[arg(long, value_name = "DIR")]
     pub dir: Option<PathBuf>,

@@ -1,5 +1,7 @@
 //! `lab drill`: incidents as they reach an engineer on call, with metrics and logs alone. The injected faults are not shown.
 
+mod real;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -8,7 +10,7 @@ use raftlab_check::console::{Console, fit, wrap_list, wrap_paragraphs};
 use raftlab_check::failure::Failure;
 use raftlab_check::verdict::exit;
 
-use super::cli::{DrillArgs, RunArgs, RunOptions};
+use super::cli::{DrillArgs, On, RunArgs, RunOptions};
 use super::{run, start};
 use crate::run::seed::draw_seed;
 use crate::scenario::library;
@@ -76,6 +78,11 @@ const KEPT: [&str; 4] = ["samples.jsonl", "events.jsonl", "load.jsonl", "metrics
 ///
 /// If there is no incident with this number, or a file cannot be written.
 pub fn drill(args: &DrillArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
+    match args.on {
+        On::Sim => {}
+        On::Udp => return Err(Failure::usage("drills do not run on udp: choose sim, etcd or hashicorp")),
+        On::Etcd | On::Hashicorp => return real::drill(args, common, console),
+    }
     let Some(number) = args.number else {
         for (number, drill) in (1..).zip(DRILLS) {
             console.print(&fit(&format!("{number}  {}\n", drill.page)));

@@ -79,7 +79,7 @@ impl Start {
     }
 
     /// Checks that this machine has everything that the run needs.
-    fn check(&self) -> Result<(), Failure> {
+    pub(super) fn check(&self) -> Result<(), Failure> {
         if let Some(message) = self.lacks() {
             return Err(Failure { exit: exit::INCOMPLETE, message });
         }
@@ -135,11 +135,11 @@ impl Start {
         flags.extend(options.flags.iter().cloned());
         let greeting = if scenario.is_some() { where_it_is } else { first_steps };
         let is_recorded = !options.no_record;
-        let settings =
-            Settings { command, seed, initial_voters, flags, is_recorded, samples: Samples::All, scenario };
+        let samples = if options.is_scraped { Samples::Scrapes } else { Samples::All };
+        let settings = Settings { command, seed, initial_voters, flags, is_recorded, samples, scenario };
         let plan = Plan { on, dir: dir.clone(), settings, greeting };
         let ended = if is_repeated { supervise::run_twice(plan, to) } else { supervise::run(plan, to) };
-        if !matches!(on, On::Etcd | On::Hashicorp) {
+        if !on.is_foreign() {
             compress_journals(&dir.join(JOURNALS));
         }
         if on != On::Sim {

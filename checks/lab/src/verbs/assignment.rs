@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use clap::Args;
+use clap::{Args, ValueEnum};
 use raftlab_check::cli::Common;
 use raftlab_check::console::Console;
 use raftlab_check::failure::Failure;
@@ -191,25 +191,33 @@ pub fn assignment(args: &AssignmentArgs, common: &Common, console: &Console) -> 
     if args.check {
         return check(&args.dir, common, console);
     }
+    let systems = systems(|on| args.on.contains(&on));
+    for on in &systems {
+        // This scenario needs every program that any other one needs.
+        run::start("slow-disk", &RunArgs { on: *on, ..RunArgs::default() })?.check()?;
+    }
     let dir = super::start::directory(Some(&args.dir), "assignment")?;
-    let play_all = |on: On| {
+    let play_all = |on: On, measures: bool| {
         let missing = |scenario: &&str| !home(&dir, on).join(scenario).exists();
         let mut scenarios = BEHAVIOURS.iter().map(|behaviour| behaviour.scenario);
         scenarios.try_for_each(|scenario| {
-            let is_needed = missing(&scenario) && lacks(scenario, on)?.is_none();
+            let is_needed =
+                (scenario == "reads") == measures && missing(&scenario) && lacks(scenario, on)?.is_none();
             if is_needed { play(scenario, on, &home(&dir, on).join(scenario), common) } else { Ok(()) }
         })
     };
     // Systems wait most of the time, so all of them run at once.
     std::thread::scope(|scope| {
-        let systems: Vec<_> = args.on.iter().map(|on| scope.spawn(|| play_all(*on))).collect();
+        let systems: Vec<_> = systems.iter().map(|on| scope.spawn(|| play_all(*on, false))).collect();
         let results = systems.into_iter().map(|own| own.join().expect("errors are returned"));
         results.collect::<Result<Vec<()>, Failure>>()
     })?;
+    // Latencies are measured while nothing else runs.
+    systems.iter().try_for_each(|on| play_all(*on, true))?;
     let page = dir.join("index.html");
-    fs::write(&page, draw(&dir, &args.on)?).map_err(|error| Failure::at(&page, &error))?;
+    fs::write(&page, draw(&dir, &systems)?).map_err(|error| Failure::at(&page, &error))?;
     let verdict = dir.join("verdict.txt");
-    let says = if args.on == [On::Sim] {
+    let says = if systems == [On::Sim] {
         "VERIFIED  every scenario meets its expectations   exit 0\n"
     } else {
         "VERIFIED  every run is complete, and the page has the verdict of each   exit 0\n"
@@ -217,6 +225,11 @@ pub fn assignment(args: &AssignmentArgs, common: &Common, console: &Console) -> 
     fs::write(&verdict, says).map_err(|error| Failure::at(&verdict, &error))?;
     console.print(&format!("page    {}\n", page.display()));
     Ok(exit::OK)
+}
+
+/// Returns the chosen systems, in the order of the page.
+fn systems(is_chosen: impl Fn(On) -> bool) -> Vec<On> {
+    On::value_variants().iter().copied().filter(|on| is_chosen(*on)).collect()
 }
 
 /// Returns the directory for the runs of a system.
@@ -331,6 +344,14 @@ const LINES_MAX: usize = 16;
 /// Repeats the runs of an assignment, and compares all their files.
 fn check(dir: &Path, common: &Common, console: &Console) -> Result<u8, Failure> {
     let page = read(&dir.join("index.html"))?;
+    let systems = systems(|on| BEHAVIOURS.iter().any(|own| home(dir, on).join(own.scenario).exists()));
+    if !systems.contains(&On::Sim) {
+        let message = format!(
+            "{} has no simulated runs, and only those can be repeated: use --on sim,…",
+            dir.display()
+        );
+        return Err(Failure::data(message));
+    }
     let away = Away(std::env::temp_dir().join(format!("raftlab-assignment-{}", std::process::id())));
     let mut changed = BTreeSet::new();
     for behaviour in BEHAVIOURS {
@@ -347,12 +368,21 @@ fn check(dir: &Path, common: &Common, console: &Console) -> Result<u8, Failure> 
             }
         }
     }
-    if page != draw(&away.0, &[On::Sim])? {
+    for on in &systems[1..] {
+        let given = fs::canonicalize(home(dir, *on)).map_err(|error| Failure::at(dir, &error))?;
+        std::os::unix::fs::symlink(given, home(&away.0, *on))
+            .map_err(|error| Failure::at(&away.0, &error))?;
+        console.print(&format!(
+            "· Runs with{} cannot be repeated: the page is compared with their files\n",
+            on.typed()
+        ));
+    }
+    if page != draw(&away.0, &systems)? {
         console.print("✗ The page itself: index.html is changed\n");
         changed.insert("index.html".to_string());
     }
     if changed.is_empty() {
-        console.print("VERDICT VERIFIED  every run gives the same evidence again   exit 0\n");
+        console.print("VERDICT VERIFIED  every simulated run gives the same evidence again   exit 0\n");
         return Ok(exit::OK);
     }
     let (exit, files) = (exit::NOT_THE_SAME, changed.into_iter().collect::<Vec<_>>().join(", "));

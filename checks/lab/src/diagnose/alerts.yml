@@ -34,6 +34,16 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has no leader, but the others do"
 
+      # A follower that was cut off has a leader again, and every server saw an election. Pre-vote prevents that.
+      - alert: RaftDisruptiveRejoin
+        expr: |
+          etcd_server_has_leader == 1 and max_over_time(etcd_server_is_leader[30m] offset 2m) == 0
+            and on (job, instance) max_over_time(ALERTS{alertname="RaftServerCutOff", alertstate="firing"}[5m])
+            and on (job) min by (job) (increase(etcd_server_leader_changes_seen_total[2m])) > 0
+        labels: { severity: warning, cause: rejoin-disruptive }
+        annotations:
+          summary: "{{ $labels.instance }} returned, and caused an election: is pre-vote off?"
+
       - alert: RaftNoQuorum
         expr: max by (job) (etcd_server_has_leader) == 0
         for: 1m

@@ -16,6 +16,7 @@ mod processes;
 mod settings;
 mod terms;
 
+pub use self::network::FLAPS;
 use super::argument::Cause;
 use super::facts::Data;
 

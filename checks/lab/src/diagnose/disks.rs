@@ -1,6 +1,6 @@
 //! Slow and stalled disks, found in the scraped fsync latencies and counts.
 
-use super::series::Series;
+use super::series::{Series, Silence};
 use crate::run::clock::Span;
 use crate::run::sample::{Role, Sample};
 
@@ -103,6 +103,11 @@ fn slow(own: &Series, heartbeat_us: u64) -> Vec<(Span, u64)> {
         let Some(took) = longest(one, next, heartbeat_us).filter(|took| *took >= heartbeat_us) else {
             continue;
         };
+        // A pause stretches the fsync that it interrupts. A slow disk shows in other fsyncs, too.
+        let wakes = |silence: &Silence| (one.at_us..=next.at_us).contains(&silence.span.until_us);
+        if own.silences.iter().any(wakes) {
+            continue;
+        }
         // An fsync that returned now started earlier.
         let span = Span { from_us: one.at_us.saturating_sub(took), until_us: next.at_us };
         match slow.last_mut() {

@@ -70,7 +70,9 @@ pub fn leaderless(leaderships: &[Leadership], series: &[Series], system: System,
     // hashicorp/raft does not report whether a server has a leader, but elections without a result show that it has none.
     let is_unknown = ![System::Raftlab, System::Etcd].contains(&system);
     let has_no_leader = is_unknown && has_role(Role::Candidate);
-    let follows = |sample: &Sample| sample.role == Some(Role::Follower) && !has_no_leader;
+    // Every server starts as a follower, before it has seen a leader.
+    let is_new = |sample: &Sample| sample.leader.is_none() && sample.leader_changes == Some(0);
+    let follows = |sample: &Sample| sample.role == Some(Role::Follower) && !is_new(sample) && !has_no_leader;
     let is_led = |at_us: u64| series.iter().any(|own| own.at(at_us).is_some_and(follows));
     let mut since = times.first().is_none_or(|first| !is_led(*first)).then_some(span.from_us);
     let mut gaps = Vec::new();

@@ -1,4 +1,4 @@
-//! Logs of other systems: etcd's two formats, hashicorp/raft's, and each of them in an export of journald.
+//! Logs of other systems: the plain and JSON formats of etcd and hashicorp/raft, and each of them in an export of journald.
 
 use jiff::Timestamp;
 use jiff::civil::DateTime;
@@ -115,8 +115,12 @@ pub fn is_log(text: &str) -> bool {
 
 /// Reads a log. `server` is the server's name, unless the log contains the name of its host.
 pub fn read(file: &str, server: &str, text: &str) -> Log {
-    let programs =
-        [("agent.server", System::Consul), ("storage.raft", System::Vault), ("nomad", System::Nomad)];
+    let programs = [
+        ("agent.server", System::Consul),
+        ("storage.raft", System::Vault),
+        ("nomad", System::Nomad),
+        ("\"@message\"", System::Consul),
+    ];
     let program = programs.iter().find(|(part, _)| text.contains(part));
     let system = program.map_or(System::Etcd, |(_, system)| *system);
     let mut log = Log { server: server.to_string(), system, ..Log::default() };
@@ -195,6 +199,15 @@ fn parse(raw: &str) -> Option<Line> {
         let at_us = field("__REALTIME_TIMESTAMP")?.parse().ok()?;
         let text = parse(message).map_or_else(|| message.to_string(), |line| line.text);
         return Some(Line { at_us, host: field("_HOSTNAME").map(str::to_string), text });
+    }
+    if let Some(message) = field("@message") {
+        // hashicorp/raft.
+        let term = json.get("term").map_or(String::new(), |term| format!(" term={term}"));
+        return Some(Line {
+            at_us: timestamp(field("@timestamp")?)?,
+            host: None,
+            text: format!("{message}{term}"),
+        });
     }
     let at_us = match json.get("ts")? {
         Value::String(time) => timestamp(time)?,

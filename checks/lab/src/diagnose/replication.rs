@@ -1,5 +1,8 @@
 //! Followers that lag behind, and writes that wait, found in the commit indexes of several scrapes.
 
+use raftlab_check::format::float;
+
+use super::argument::{DECISIVE, STRONG};
 use super::disks::delta;
 use super::series::Series;
 use crate::run::clock::Span;
@@ -27,19 +30,33 @@ pub struct Backlog {
     pub pending: u64,
     /// Mean time that a write waited, in microseconds (Little's law: pending writes by writes per second).
     pub wait_us: u64,
-    /// True if there were more writes than before, or entries took long to apply. Otherwise something slowed them down.
-    pub is_overload: bool,
+    /// True if there were more writes than before, or entries took long to apply. False if something slowed them down.
+    /// `None` if the backlog lasted all the time, so that the usual number of writes is not known.
+    pub is_overload: Option<bool>,
+}
+
+impl Backlog {
+    /// Returns the weight of this evidence. It decides nothing if it fits both overload and slow links.
+    pub fn weight(&self) -> i32 {
+        if self.is_overload.is_some() { DECISIVE } else { STRONG }
+    }
 }
 
 /// A follower counts as lagging if it is behind by this many election timeouts.
-const LAG_ELECTIONS: u64 = 3;
+pub const LAG_ELECTIONS: u64 = 3;
 
 /// Least number of pending writes, on all servers together, that counts as a backlog.
-const PENDING_MIN: u64 = 5;
+pub const PENDING_MIN: u64 = 5;
+
+/// Number of pending writes from which on a quarter of the wait is enough. Many more wait before they are proposed.
+pub const PENDING_MANY: u64 = 100;
+
+/// Share of a CPU core below which a server counts as idle.
+const IDLE: f64 = 0.1;
 
 /// Least number of heartbeat intervals that a write waits in a backlog. A follower learns up to one interval late that a
 /// write is committed.
-const WAIT_HEARTBEATS: u64 = 2;
+pub const WAIT_HEARTBEATS: u64 = 2;
 
 /// Least number of entries that take too long to apply, by the servers' own judgement, if the servers are overloaded.
 const SLOW_APPLIES: u64 = 3;
@@ -110,20 +127,30 @@ pub fn backlog(
         let waiting: u64 = series.iter().filter_map(|server| server.at(next.at_us)?.pending).sum();
         let written = next.commit.unwrap_or(0).saturating_sub(one.commit.unwrap_or(0)).max(1);
         let wait_us = waiting * own.us() / written;
-        if waiting >= PENDING_MIN && wait_us >= heartbeat_us * WAIT_HEARTBEATS {
+        let limit_us = heartbeat_us * WAIT_HEARTBEATS / if waiting >= PENDING_MANY { 4 } else { 1 };
+        if waiting >= PENDING_MIN && wait_us >= limit_us {
             // The pairs are ordered by server.
             let whole = span.get_or_insert(own);
             whole.from_us = whole.from_us.min(own.from_us);
             whole.until_us = whole.until_us.max(own.until_us);
             (pending, waits, count) = (pending + waiting, waits + wait_us, count + 1);
             busy = (busy.0 + own.us(), busy.1 + written);
-        } else {
+        } else if wait_us < limit_us {
             usual = (usual.0 + own.us(), usual.1 + written);
         }
     }
     let span = span.filter(|_| busy.0 >= election_us * BACKLOG_ELECTIONS)?;
     let applied = series.iter().flat_map(Series::pairs).filter(|(one, _)| span.covers(one.at_us));
+    // etcd also counts reads that wait for the network as slow, but those need no CPU.
+    let applied = applied.filter(|(one, next)| {
+        let idle = IDLE * float(next.at_us - one.at_us) / 1e6;
+        one.cpu_seconds.zip(next.cpu_seconds).is_none_or(|(before, after)| after - before >= idle)
+    });
     let slow: u64 = applied.filter_map(|(one, next)| delta(one.slow_applies, next.slow_applies)).sum();
-    let is_overload = slow >= SLOW_APPLIES || busy.1 * usual.0 >= usual.1 * busy.0;
+    let is_overload = if slow >= SLOW_APPLIES {
+        Some(true)
+    } else {
+        (usual.0 > 0).then_some(busy.1 * usual.0 >= usual.1 * busy.0)
+    };
     Some(Backlog { span, pending: pending / count, wait_us: waits / count, is_overload })
 }

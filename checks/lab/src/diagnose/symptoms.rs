@@ -3,7 +3,9 @@
 use raftlab_check::format::duration;
 use serde::Serialize;
 
+use super::causes::FLAPS;
 use super::facts::Facts;
+use super::replication::{LAG_ELECTIONS, PENDING_MANY, PENDING_MIN, WAIT_HEARTBEATS};
 use crate::run::files::Second;
 use crate::run::sample::Sample;
 
@@ -32,7 +34,28 @@ pub fn symptoms(facts: &Facts) -> Vec<Symptom> {
     ];
     let is_known = |says: &String| !facts.system.is_foreign() || !says.contains("unknown") && says != "none";
     let known = all.into_iter().filter(|(_, says)| is_known(says));
-    known.map(|(what, says)| Symptom { what, says }).collect()
+    let thresholds = thresholds(facts).into_iter().filter(|_| facts.system.is_foreign());
+    known
+        .chain(thresholds.map(|says| ("threshold", says)))
+        .map(|(what, says)| Symptom { what, says })
+        .collect()
+}
+
+/// Describes the thresholds for other systems, each with its source.
+fn thresholds(facts: &Facts) -> [String; 4] {
+    let (heartbeat, election) = (duration(facts.heartbeat_us), duration(facts.election_us));
+    let (lag, wait) =
+        (duration(facts.election_us * LAG_ELECTIONS), duration(facts.heartbeat_us * WAIT_HEARTBEATS));
+    [
+        format!("slow fsync: {heartbeat} (the default heartbeat interval; etcd's FAQ asks for 10 ms)"),
+        format!("isolation, lost majority: {election} without a leader (the default election timeout)"),
+        format!(
+            "flapping: {FLAPS} lost leaderships (from `lab drill --on etcd`; etcd's alert: 4 in 15 minutes)"
+        ),
+        format!(
+            "lag: {lag}; backlog: {PENDING_MIN} writes that wait {wait}, or {PENDING_MANY} that wait a quarter of that (from `lab drill --on etcd`)"
+        ),
+    ]
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "callers pass a list that they just collected")]
@@ -71,6 +94,11 @@ fn terms(facts: &Facts) -> String {
 fn fsync(facts: &Facts) -> String {
     let of = |disk: &super::disks::Disk| {
         let worst = disk.worst_us().max(disk.p99_us);
+        if disk.p99_us == 0 && facts.system.is_foreign() {
+            // Only sums are known.
+            let took = if worst > 0 { format!("max {}", duration(worst)) } else { "not slow".into() };
+            return format!("{} {took}", disk.server);
+        }
         format!(
             "{} p50 {}, p99 {}, max {}",
             disk.server,

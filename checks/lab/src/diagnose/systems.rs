@@ -127,17 +127,19 @@ fn hashicorp(page: &Page<'_>) -> Option<(System, Sample)> {
     };
     let own = |name: &str| page.value(&format!("{program}_raft_{name}"));
     let is_leader = page.value("consul_server_isLeader").or_else(|| page.value("vault_core_active"));
-    // Followers store logs, too. Older versions measure only the leader's disk.
-    let log = ["boltdb_storeLogs", "leader_dispatchLog"].into_iter().find(|log| {
-        let count = own(&format!("{log}_count"));
-        count.is_some_and(|count| count > 0.0)
-    });
-    let of_log = |part: &str| log.and_then(|log| own(&format!("{log}_{part}")));
+    // Older versions measure the disk separately for each role.
+    let of_log = |part: &str| {
+        let roles = ["leader_dispatchLog", "rpc_appendEntries_storeLogs"].into_iter();
+        let sum = roles.filter_map(|log| own(&format!("{log}_{part}"))).reduce(|one, other| one + other);
+        own(&format!("boltdb_storeLogs_{part}")).or(sum)
+    };
+    let applied =
+        ["applied_index", "appliedIndex", "storage_stats_applied_index"].into_iter().find_map(own).map(count);
     let contact = own("leader_lastContact{quantile=\"0.99\"}").filter(|ms| ms.is_finite());
     let sample = Sample {
         role: is_leader.filter(|is_leader| *is_leader > 0.0).map(|_| Role::Leader),
-        commit: own("applied_index").or_else(|| own("appliedIndex")).map(count),
-        applied: own("applied_index").or_else(|| own("appliedIndex")).map(count),
+        commit: applied,
+        applied,
         last: own("last_index").or_else(|| own("lastIndex")).map(count),
         quorum_age_s: contact.map(|ms| ms / 1000.0),
         fsyncs: of_log("count").map(count),
@@ -145,6 +147,7 @@ fn hashicorp(page: &Page<'_>) -> Option<(System, Sample)> {
         votes_asked: own("state_candidate").map(count),
         // Only a leader measures the time since its last contact with followers.
         received: own("leader_lastContact_count").map(count),
+        appends: own("rpc_appendEntries_count").map(count),
         peers: Some(Vec::new()),
         ..Sample::default()
     };
@@ -152,19 +155,23 @@ fn hashicorp(page: &Page<'_>) -> Option<(System, Sample)> {
 }
 
 /// Derives roles from counters that grew since the last sample of the same server: only a leader measures its contact
-/// with followers, and only a candidate starts elections.
+/// with followers, and only a candidate starts elections. A role lasts until a leader sends `AppendEntries`.
 pub fn roles(samples: &mut [Sample]) {
-    let mut last = BTreeMap::<String, (Option<u64>, Option<u64>)>::new();
+    let mut last = BTreeMap::new();
     for sample in samples.iter_mut().filter(|sample| sample.reachable) {
-        let now = (sample.received, sample.votes_asked);
-        let (contacts, elections) = last.insert(sample.server.clone(), now).unwrap_or(now);
+        let now = (sample.received, sample.votes_asked, sample.appends);
+        let ((contacts, elections, appends), before) =
+            last.remove(&sample.server).unwrap_or((now, Role::Follower));
         let role = if sample.received > contacts {
             Role::Leader
         } else if sample.votes_asked > elections {
             Role::Candidate
+        } else if sample.appends == appends {
+            before
         } else {
             Role::Follower
         };
+        last.insert(sample.server.clone(), (now, role));
         sample.role.get_or_insert(role);
     }
 }

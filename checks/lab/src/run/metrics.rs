@@ -44,9 +44,9 @@ impl<'a> Page<'a> {
         value(self.0.get(name.split('{').next()?)?, name)
     }
 
-    /// Returns the part of a metric's name before `infix`, if the page has such a metric.
+    /// Returns the shortest part of a metric's name before `infix`, if the page has such a metric.
     pub fn prefix(&self, infix: &str) -> Option<&'a str> {
-        self.0.keys().find_map(|name| Some(name.split_once(infix)?.0))
+        self.0.keys().filter_map(|name| Some(name.split_once(infix)?.0)).min_by_key(|prefix| prefix.len())
     }
 
     /// Returns the upper bound of the bucket with this quantile of a histogram, which is given by its `_bucket` metric.

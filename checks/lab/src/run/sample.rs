@@ -95,6 +95,8 @@ sample! {
     handovers: u64,
     /// Number of messages received from other servers.
     received: u64,
+    /// Number of `AppendEntries` requests received. Only for hashicorp/raft, where it shows a follower.
+    appends: u64,
     /// Number of datagrams dropped because the queue was full.
     overflowed: u64,
     /// State of the other servers, as far as this one knows.

@@ -121,3 +121,19 @@ tests:
       - expr: max(max_over_time(ALERTS{alertname="RaftOverload",alertstate="firing"}[600s]))
         eval_time: 600s
         exp_samples: [{ labels: '{}', value: 1 }]
+  - name: RaftDisruptiveRejoin rejoin-2-3.4
+    interval: 30s
+    input_series:
+      - { series: 'etcd_server_has_leader{job="etcd",instance="n1"}', values: '1 1 1 1 1 0 0 0 0 0 0 0 0 0 1 1 1 1' }
+      - { series: 'etcd_server_has_leader{job="etcd",instance="n2"}', values: '1 1 1 1 1 1 1 1 1 1 1 1 0 0 1 1 1 1' }
+      - { series: 'etcd_server_has_leader{job="etcd",instance="n3"}', values: '1 1 1 1 1 1 1 1 1 1 1 1 1 1 1 1 1 1' }
+      - { series: 'etcd_server_is_leader{job="etcd",instance="n1"}', values: '0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0' }
+      - { series: 'etcd_server_is_leader{job="etcd",instance="n2"}', values: '1 1 1 1 1 1 1 1 1 1 1 1 0 1 1 1 1 1' }
+      - { series: 'etcd_server_is_leader{job="etcd",instance="n3"}', values: '0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0' }
+      - { series: 'etcd_server_leader_changes_seen_total{job="etcd",instance="n1"}', values: '1 1 1 1 1 1 1 1 1 1 1 1 1 1 2 2 2 2' }
+      - { series: 'etcd_server_leader_changes_seen_total{job="etcd",instance="n2"}', values: '1 1 1 1 1 1 1 1 1 1 1 1 1 2 2 2 2 2' }
+      - { series: 'etcd_server_leader_changes_seen_total{job="etcd",instance="n3"}', values: '1 1 1 1 1 1 1 1 1 1 1 1 1 2 2 2 2 2' }
+    promql_expr_test:
+      - expr: max(max_over_time(ALERTS{alertname="RaftDisruptiveRejoin",alertstate="firing"}[540s]))
+        eval_time: 540s
+        exp_samples: [{ labels: '{}', value: 1 }]

@@ -122,6 +122,82 @@ fn a_follower_alone() {
     assert!(!text.contains("never a leader"), "{text}");
 }
 
+#[test]
+fn a_backlog_without_a_calm_period_may_be_overload_or_slow_links() {
+    let dir = fresh("backlog");
+    for second in 0..10 {
+        let page = format!(
+            "etcd_server_has_leader 1\netcd_server_is_leader 1\netcd_server_proposals_pending 8\n\
+             etcd_server_proposals_committed_total {}\n",
+            second * 10
+        );
+        fs::write(dir.join(format!("n1-{}.prom", 1_700_000_000 + second)), page).unwrap();
+    }
+    let (exit, text) = diagnose(&[&dir], "table");
+    assert_eq!(exit, Some(3), "{text}");
+    assert!(text.contains("overload · possible") && text.contains("bad-links · possible"), "{text}");
+}
+
+/// Diagnoses twelve pages of each of three servers. `page` gets the number of the server, and the second.
+fn scraped(name: &str, page: impl Fn(u32, u32) -> String) -> String {
+    let dir = fresh(name);
+    for (server, second) in (1..=3).flat_map(|server| (0..12).map(move |second| (server, second))) {
+        fs::write(dir.join(format!("n{server}-{}.prom", 1_700_000_000 + second)), page(server, second))
+            .unwrap();
+    }
+    diagnose(&[&dir], "simple").1
+}
+
+/// Returns the metrics of an idle etcd server that follows n1, or is n1.
+fn etcd(server: u32) -> String {
+    format!(
+        "process_cpu_seconds_total 1\netcd_server_has_leader 1\netcd_server_is_leader {}\n",
+        u8::from(server == 1)
+    )
+}
+
+#[test]
+fn a_pause_during_an_fsync_is_not_a_slow_disk() {
+    let text = scraped("paused-in-fsync", |server, second| {
+        let (name, sum) =
+            ("etcd_disk_wal_fsync_duration_seconds", if server == 2 && second > 3 { 4 } else { 0 });
+        let is_paused = server == 2 && (4..8).contains(&second);
+        if is_paused {
+            String::new()
+        } else {
+            format!("{}{name}_count {second}\n{name}_sum {sum}\n", etcd(server))
+        }
+    });
+    assert!(text.starts_with("server-paused at n2"), "{text}");
+}
+
+#[test]
+fn slow_requests_of_idle_servers_are_not_overload() {
+    let text = scraped("idle-and-slow", |server, second| {
+        let (late, commit) = (second.saturating_sub(4), 50 * second.min(4) + second);
+        format!(
+            "{}etcd_server_slow_apply_total {late}\netcd_server_proposals_pending {late}\n\
+             etcd_server_proposals_committed_total {commit}\n",
+            etcd(server)
+        )
+    });
+    assert!(text.starts_with("bad-links"), "{text}");
+}
+
+#[test]
+fn the_slow_disk_of_a_follower_under_every_prefix() {
+    for program in ["consul", "nomad", "vault"] {
+        let text = scraped("prefixes", |server, second| {
+            let log = if server == 1 { "leader_lastContact" } else { "rpc_appendEntries_storeLogs" };
+            let sum = second * if server == 3 { 400 } else { 1 };
+            format!(
+                "{program}_raft_{log}_count {second}\n{program}_raft_{log}_sum {sum}\n{program}_rpc_raft_handoff 1\n"
+            )
+        });
+        assert!(text.starts_with("slow-disk at n3"), "{program}: {text}");
+    }
+}
+
 /// Returns the metrics of a Consul server whose log took `ms` for each of `writes` writes.
 fn consul(is_leader: bool, writes: u32, ms: u32) -> String {
     let mut page = format!(

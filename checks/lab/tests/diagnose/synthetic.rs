@@ -440,3 +440,12 @@ fn different_voters_at_the_same_index() {
     });
     assert_eq!(diagnosis.outcome, Outcome::Healthy, "{}", diagnosis.text());
 }
+
+#[test]
+fn servers_that_start_as_followers_and_never_have_a_leader() {
+    let diagnosis = cluster("never-led", |ms, _, sample| {
+        sample["role"] = json!(if ms < 1500 { "follower" } else { "pre-candidate" });
+        (sample["leader"], sample["leader_changes"]) = (Value::Null, json!(0));
+    });
+    assert!(diagnosis.text().contains("there was never a leader"), "{}", diagnosis.text());
+}

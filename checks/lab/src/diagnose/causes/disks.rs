@@ -390,7 +390,11 @@ fn no_slow_sync(facts: &Facts) -> String {
 /// Describes the median fsync latency of every disk except that of server `but`.
 fn others(facts: &Facts, but: &str) -> String {
     let others = facts.disks.iter().filter(|disk| disk.server != but);
-    let said: Vec<String> =
-        others.map(|disk| format!("{} has a median of {}", disk.server, duration(disk.p50_us))).collect();
+    let said: Vec<String> = others
+        .map(|disk| match disk.p50_us {
+            0 => format!("{} shows no slow fsync", disk.server),
+            median => format!("{} has a median of {}", disk.server, duration(median)),
+        })
+        .collect();
     said.join(", ")
 }

@@ -272,10 +272,10 @@ fn unstable(facts: &Facts, argument: &mut Argument) {
             .pro(DECISIVE, format!("no leader {span}, although a majority answered and some votes arrived"));
         argument.pro(STRONG, "disks were fast, so messages were lost or late");
     }
-    let slow = facts.backlog.as_ref().filter(|backlog| !backlog.is_overload);
-    if let Some(Backlog { wait_us, span, .. }) = slow {
+    let slow = facts.backlog.as_ref().filter(|backlog| backlog.is_overload != Some(true));
+    if let Some(backlog @ Backlog { wait_us, span, .. }) = slow {
         let (wait, span) = (duration(*wait_us), facts.span_of(*span));
-        argument.pro(DECISIVE, format!("a write waited about {wait} {span}, although disks were fast and entries were applied quickly"));
+        argument.pro(backlog.weight(), format!("a write waited about {wait} {span}, although disks were fast and entries were applied quickly"));
     }
     for lag in &facts.lags {
         let Some(cut) = facts.isolations.iter().find(|cut| cut.server == lag.server) else { continue };

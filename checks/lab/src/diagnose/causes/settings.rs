@@ -132,12 +132,12 @@ pub fn overload(facts: &Facts) -> Argument {
         }
     }
     // Otherwise writes wait for the network.
-    if let Some(backlog) = facts.backlog.as_ref().filter(|backlog| backlog.is_overload) {
+    if let Some(backlog) = facts.backlog.as_ref().filter(|backlog| backlog.is_overload != Some(false)) {
         let (pending, wait) = (backlog.pending, duration(backlog.wait_us));
         argument.pro(
-            DECISIVE,
+            backlog.weight(),
             format!(
-                "{pending} writes were pending {}, and each waited about {wait}, although disks and links were fine",
+                "{pending} writes were pending {}, and each waited about {wait}, although disks were fast and servers connected",
                 facts.span_of(backlog.span)
             ),
         );

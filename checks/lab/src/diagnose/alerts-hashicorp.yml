@@ -4,8 +4,8 @@ groups:
     rules:
       # Above 100 ms, the leader's disk delays every write.
       - alert: RaftSlowDisk
-        expr: rate(consul_raft_leader_dispatchLog_sum[5m]) / rate(consul_raft_leader_dispatchLog_count[5m]) > 100
-        for: 2m
+        expr: rate(consul_raft_leader_dispatchLog_sum[2m]) / rate(consul_raft_leader_dispatchLog_count[2m]) > 100
+        for: 1m
         labels: { severity: warning, cause: slow-disk }
         annotations:
           summary: "{{ $labels.instance }}: the leader's log takes {{ $value }} ms for a write"
@@ -24,8 +24,11 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: the leader reached its followers only after {{ $value }} ms"
 
+      # The counter does not exist before its first event, which `increase` would miss.
       - alert: RaftNoQuorum
-        expr: increase(consul_raft_transition_leader_lease_timeout[5m]) > 0
+        expr: |
+          increase(consul_raft_transition_leader_lease_timeout[5m]) > 0
+            or (consul_raft_transition_leader_lease_timeout > 0 unless consul_raft_transition_leader_lease_timeout offset 5m)
         labels: { severity: critical, cause: majority-lost }
         annotations:
           summary: "{{ $labels.instance }} stepped down: it could not reach a majority"

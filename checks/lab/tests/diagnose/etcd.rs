@@ -301,6 +301,7 @@ fn alerts_are_valid_and_fire_for_captured_incidents() {
         promtool(&["check", "rules"], &path);
     }
     promtool(&["test", "rules"], &captured("../alerts.test.yml"));
+    promtool(&["test", "rules"], &captured("../alerts-hashicorp.test.yml"));
 }
 
 /// Runs promtool, if it is installed.

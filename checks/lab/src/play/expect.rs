@@ -68,7 +68,10 @@ pub async fn await_outcome(cluster: &Cluster, expect: &Expect) -> Outcome {
         }
         cluster.backend.sleep(LOOKS_EVERY.min(expect.within.saturating_sub(waited))).await;
         before.looked = cluster.run.now();
-        view = look(cluster, expect.within.saturating_sub(began.until(cluster.run.now()))).await;
+        // A look that is cut short shows no leader, and would end `steady`.
+        let waited =
+            if expect.what == Expected::Steady { Duration::ZERO } else { began.until(cluster.run.now()) };
+        view = look(cluster, expect.within.saturating_sub(waited)).await;
     }
 }
 

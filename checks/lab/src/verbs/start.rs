@@ -144,7 +144,7 @@ impl Start {
         }
         if on != On::Sim {
             let is_good = ended.as_ref().is_ok_and(|ended| ended.exit == exit::OK);
-            tidy(&dir, options.keep_data || !is_good);
+            tidy(&dir, options.keep_data || !(is_good || options.is_scraped));
         }
         Ok((ended?, rerun))
     }
@@ -177,7 +177,10 @@ fn free_zeros(path: &Path) -> io::Result<()> {
         return fs::read_dir(path)?.try_for_each(|entry| free_zeros(&entry?.path()));
     }
     let bytes = fs::read(path)?;
-    let end = bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
+    // etcd reserves 128 MB, which is too much to look at byte by byte.
+    let zeros = [0; 4096];
+    let end = bytes.chunks(zeros.len()).rposition(|block| block != &zeros[..block.len()]);
+    let end = end.map_or(0, |last| (last + 1) * zeros.len());
     let file = File::options().write(true).open(path)?;
     file.set_len(end as u64)?;
     file.set_len(bytes.len() as u64)

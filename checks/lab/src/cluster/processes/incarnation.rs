@@ -104,6 +104,8 @@ impl Incarnation {
         if !self.signal(Signal::TERM) {
             return true;
         }
+        // It may be paused.
+        self.signal(Signal::CONT);
         if let Ok(end) = tokio::time::timeout(STOPS_WITHIN, self.ended()).await {
             return end.is_none_or(is_orderly);
         }

@@ -26,6 +26,7 @@ pub async fn inject<S: System>(
             let moved = disks::move_log(&server.log_dir(S::LOG_DIR), &server.data_dir, to.as_deref())?;
             let text = moved.display().to_string();
             processes.update(name, |server| server.wal_dir = Some(moved));
+            processes.outside.heal_disk(name);
             return Ok(to.is_none().then_some(text));
         }
         Injection::FlipBit(server) => {

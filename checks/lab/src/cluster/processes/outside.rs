@@ -62,6 +62,11 @@ impl Outside {
         lock(&self.0).values().for_each(|injector| injector.links.heal());
     }
 
+    /// Forgets the fault of a server's disk, so that it is not injected again.
+    pub fn heal_disk(&self, server: NodeId) {
+        *lock(&self.of(server).disk) = DiskFault::default();
+    }
+
     /// Returns whether a write of a server has failed since the last call.
     pub fn take_failed_write(&self, server: NodeId) -> bool {
         self.of(server).has_failed_write.swap(false, Ordering::Relaxed)
@@ -154,14 +159,14 @@ pub async fn inject<S: System>(processes: &Arc<Processes<S>>, injection: Injecti
         }
         Injection::FailWrite(server) => {
             // A process has only one tracer, so this fault replaces a slow disk.
-            *lock(&outside.of(server).disk) = DiskFault::default();
+            outside.heal_disk(server);
             release(processes, server).await;
             *outside.of(server).tracer.lock().await = Some(disk::fail(processes, server).await?);
         }
         Injection::Heal => {
             outside.heal_links();
             for server in processes.run.servers() {
-                *lock(&outside.of(server).disk) = DiskFault::default();
+                outside.heal_disk(server);
                 release(processes, server).await;
             }
         }

@@ -46,6 +46,8 @@ pub enum Kind {
     SlowFsync,
     /// The server guesses that its disk is slow, because heartbeats were late.
     BlamesDisk,
+    /// Heartbeats were late, and the server gives no reason.
+    LateHeartbeat,
     /// An entry took longer than 100 ms to apply.
     SlowApply,
     /// Requests or messages were dropped because too many were waiting.
@@ -63,6 +65,7 @@ const KINDS: &[(&str, Kind)] = &[
     ("slow fdatasync", Kind::SlowFsync),
     ("wal: sync duration of", Kind::SlowFsync),
     ("likely from slow disk", Kind::BlamesDisk),
+    ("failed to send out heartbeat on time", Kind::LateHeartbeat),
     ("apply request took too long", Kind::SlowApply),
     ("took too long (", Kind::SlowApply),
     ("too many requests", Kind::QueueFull),
@@ -75,7 +78,12 @@ const KINDS: &[(&str, Kind)] = &[
 ];
 
 /// Fields of JSON logs that belong to the message, and how etcd's plain format writes them.
-const FIELDS: [(&str, &str); 3] = [("error", ""), ("took", "took "), ("local-member-cluster-id", "local=")];
+const FIELDS: [(&str, &str); 4] = [
+    ("exceeded-duration", "late for "),
+    ("error", ""),
+    ("took", "took "),
+    ("local-member-cluster-id", "local="),
+];
 
 /// The contents of a server's log.
 #[derive(Clone, Debug, Default)]
@@ -99,6 +107,15 @@ struct Line {
     at_us: u64,
     host: Option<String>,
     text: String,
+}
+
+impl Remark {
+    /// Returns by how much a heartbeat was late, if the line says so and it was a second or more.
+    pub fn late_by(&self) -> Option<&str> {
+        let late = self.says.split_once(" for ")?.1.split([',', ')']).next()?;
+        let has_seconds = late.strip_suffix('s')?.ends_with(|last: char| last.is_ascii_digit());
+        (matches!(self.kind, Kind::BlamesDisk | Kind::LateHeartbeat) && has_seconds).then_some(late)
+    }
 }
 
 impl Kind {

@@ -172,6 +172,23 @@ fn a_pause_during_an_fsync_is_not_a_slow_disk() {
 }
 
 #[test]
+fn a_pause_between_two_scrapes_shows_in_the_log() {
+    for (late, expected) in [("17.8s", "leader-paused at n1"), ("17.8ms", "undecided")] {
+        let dir = fresh("pause-in-log");
+        let old = format!(
+            "raft2026/01/31 12:00:00 INFO: a1 became leader at term 2\n\
+             2026-01-31 12:00:48.1 W | etcdserver: failed to send out heartbeat on time \
+             (exceeded the 100ms timeout for {late}, to b2)\n\
+             raft2026/01/31 12:00:48 INFO: a1 became follower at term 3\n"
+        );
+        fs::write(dir.join("n1.log"), old).unwrap();
+        fs::write(dir.join("n2.log"), "raft2026/01/31 12:00:31 INFO: b2 became leader at term 3\n").unwrap();
+        let (_, text) = diagnose(&[&dir], "simple");
+        assert!(text.starts_with(expected), "{text}");
+    }
+}
+
+#[test]
 fn slow_requests_of_idle_servers_are_not_overload() {
     let text = scraped("idle-and-slow", |server, second| {
         let (late, commit) = (second.saturating_sub(4), 50 * second.min(4) + second);

@@ -12,7 +12,7 @@ use super::super::replication::Backlog;
 use super::super::series::{Series, Then};
 use super::disks::slow_majority;
 use crate::run::clock::Span;
-use crate::run::sample::Sample;
+use crate::run::sample::{Role, Sample};
 
 /// Share of lost datagrams, from 0 to 1, from which on a link counts as bad.
 const LOST: f64 = 0.05;
@@ -328,7 +328,13 @@ fn stuck(facts: &Facts) -> Option<Span> {
                     .iter()
                     .any(|cut| cut.server == own.by && cut.span.us() >= 3 * facts.election_us)
         });
-        gap.us() >= STUCK_ELECTIONS * facts.election_us && up >= facts.majority() && !is_slow && !is_return
+        // A gap may only be the time between two scrapes.
+        let is_seen = |own: &Series| own.was(Role::PreCandidate, **gap) || own.was(Role::Candidate, **gap);
+        (facts.has_terms || facts.series.iter().any(is_seen))
+            && gap.us() >= STUCK_ELECTIONS * facts.election_us
+            && up >= facts.majority()
+            && !is_slow
+            && !is_return
     };
     let gaps = facts.leaderless.iter().filter(|_| facts.system.is_foreign()).filter(is_stuck);
     gaps.copied().max_by_key(|gap| gap.us())

@@ -56,7 +56,10 @@ pub fn died(facts: &Facts) -> Argument {
 pub fn paused(facts: &Facts) -> Argument {
     let mut argument = Argument::default();
     for change in facts.losses() {
-        let Some(silence) = silence(facts, change) else { continue };
+        let Some(silence) = silence(facts, change) else {
+            paused_between_scrapes(facts, change, &mut argument);
+            continue;
+        };
         let leader = &change.from.server;
         if silence.then != Then::WentOn {
             argument.contra(DECISIVE, format!("{leader} did not continue: its process ended"));
@@ -82,6 +85,26 @@ pub fn paused(facts: &Facts) -> Argument {
         argument.contra(DECISIVE, "every leader answered its scrapes until the next one was elected");
     }
     argument
+}
+
+/// Adds evidence of a pause that no scrape met: the old leader logs a very late heartbeat, but no slow fsync.
+fn paused_between_scrapes(facts: &Facts, change: &Change, argument: &mut Argument) {
+    let (leader, window) = (&change.from.server, facts.before(change));
+    let until_us = change.from.span.until_us.max(window.until_us) + facts.election_us;
+    let mut lines = facts
+        .remarks
+        .iter()
+        .filter(|own| own.server == *leader && (window.from_us..=until_us).contains(&own.at_us));
+    let is_slow = lines.clone().any(|own| own.kind == Kind::SlowFsync)
+        || facts.disk(leader).is_some_and(|disk| disk.worst_in(window) >= facts.election_us / 4);
+    if let Some((place, late)) = lines.find_map(|own| Some((&own.place, own.late_by()?))).filter(|_| !is_slow)
+    {
+        argument.at(leader);
+        argument.pro(
+            DECISIVE,
+            format!("{place}: a heartbeat of {leader} was {late} late, but none of its fsyncs was that slow"),
+        );
+    }
 }
 
 /// Collects evidence for and against this cause: a follower was paused. It did not answer, and later the same process

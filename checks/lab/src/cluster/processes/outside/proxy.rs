@@ -150,13 +150,10 @@ async fn pump(
 /// closed.
 fn inode(socket: SocketAddr, peer: SocketAddr) -> Option<u64> {
     let table = fs::read_to_string("/proc/net/tcp").ok()?;
-    let (own, other) = (format!(":{:04X} ", socket.port()), format!(":{:04X} ", peer.port()));
-    // Most rows belong to other connections: there can be thousands.
-    let row = table.lines().find(|row| {
-        let (local, remote) = (row.find(&own), row.find(&other));
-        local.zip(remote).is_some_and(|(local, remote)| local < remote)
-    });
-    row?.split_whitespace().nth(9)?.parse().ok().filter(|inode| *inode > 0)
+    let host = u32::from_ne_bytes(Ipv4Addr::LOCALHOST.octets());
+    // There can be thousands of rows. A search in each of them would starve the other connections.
+    let (_, rest) = table.split_once(&format!(":{:04X} {host:08X}:{:04X} ", socket.port(), peer.port()))?;
+    rest.split_whitespace().nth(6)?.parse().ok().filter(|inode| *inode > 0)
 }
 
 /// Returns whether a process has this socket open.

@@ -27,6 +27,12 @@ pub struct Disk {
 /// A slow period matters if it lasts at least this many election timeouts.
 const SLOW_ELECTIONS: u64 = 2;
 
+/// Number of slow fsyncs between two scrapes of etcd from which on they are no outliers.
+const OUTLIERS: u64 = 5;
+
+/// Number of fast fsyncs that end a slow period of etcd.
+const RECOVERED: u64 = 10;
+
 /// A disk counts as stalled if no fsync returns for this many election timeouts.
 const STALL_ELECTIONS: u64 = 3;
 
@@ -40,7 +46,7 @@ impl Disk {
     ) -> Disk {
         let mut medians: Vec<u64> = own.answers().filter_map(|sample| sample.fsync_p50_us).collect();
         medians.sort_unstable();
-        let moments = slow(own, heartbeat_us);
+        let moments = slow(own, heartbeat_us, election_us);
         Disk {
             server: own.server.clone(),
             p50_us: medians.get(medians.len() / 2).copied().unwrap_or(0),
@@ -97,12 +103,20 @@ fn matters((span, took): (Span, u64), election_us: u64) -> bool {
 }
 
 /// Finds the slow periods from the number and total duration of fsyncs between two scrapes.
-fn slow(own: &Series, heartbeat_us: u64) -> Vec<(Span, u64)> {
+fn slow(own: &Series, heartbeat_us: u64, election_us: u64) -> Vec<(Span, u64)> {
     let mut slow: Vec<(Span, u64)> = Vec::new();
+    let mut fast = 0;
     for (one, next) in own.pairs() {
-        let Some(took) = longest(one, next, heartbeat_us).filter(|took| *took >= heartbeat_us) else {
+        let (count, sum) = returned(one, next).unwrap_or_default();
+        let outliers = delta(one.slow_fsyncs, next.slow_fsyncs);
+        // etcd's times include waiting for a CPU, so a busy server has a few slow fsyncs among many fast ones.
+        let is_noisy = outliers.is_some_and(|slow| slow < OUTLIERS) && sum * 2 < count * heartbeat_us;
+        let limit_us = if is_noisy { election_us } else { heartbeat_us };
+        let Some(took) = longest(one, next, heartbeat_us).filter(|took| *took >= limit_us) else {
+            fast += count;
             continue;
         };
+        let continues = std::mem::take(&mut fast) < RECOVERED && outliers.is_some();
         // A pause stretches the fsync that it interrupts. A slow disk shows in other fsyncs, too.
         let wakes = |silence: &Silence| (one.at_us..=next.at_us).contains(&silence.span.until_us);
         if own.silences.iter().any(wakes) {
@@ -111,7 +125,7 @@ fn slow(own: &Series, heartbeat_us: u64) -> Vec<(Span, u64)> {
         // An fsync that returned now started earlier.
         let span = Span { from_us: one.at_us.saturating_sub(took), until_us: next.at_us };
         match slow.last_mut() {
-            Some((last, slowest)) if span.from_us <= last.until_us.saturating_add(took) => {
+            Some((last, slowest)) if continues || span.from_us <= last.until_us.saturating_add(took) => {
                 last.until_us = span.until_us;
                 *slowest = (*slowest).max(took);
             }

@@ -189,6 +189,19 @@ fn a_pause_between_two_scrapes_shows_in_the_log() {
 }
 
 #[test]
+fn single_slow_fsyncs_among_many_are_not_a_slow_disk() {
+    let text = scraped("outliers", |server, second| {
+        let name = "etcd_disk_wal_fsync_duration_seconds";
+        let (fast, all, sum) = (second * 39, second * 40, f64::from(second) * 0.4);
+        format!(
+            "{}{name}_bucket{{le=\"0.128\"}} {fast}\n{name}_count {all}\n{name}_sum {sum}\n",
+            etcd(server)
+        )
+    });
+    assert!(text.starts_with("the cluster is healthy"), "{text}");
+}
+
+#[test]
 fn slow_requests_of_idle_servers_are_not_overload() {
     let text = scraped("idle-and-slow", |server, second| {
         let (late, commit) = (second.saturating_sub(4), 50 * second.min(4) + second);

@@ -18,9 +18,9 @@ capture() {
             --answer >"$dir/$1-$seed.txt" &
     done
 }
-for drill in 1 2 3 4 5 6 7 9 10 11; do capture $drill 4; done
+for drill in 1 2 3 4 5 6 7 9 10 11; do capture $drill 6; done
 # The healthy cluster is captured twice as often. An overloaded one needs the whole machine.
-capture 11 4 1000000
+capture 11 6 1000000
 capture 8 1
 wait
 

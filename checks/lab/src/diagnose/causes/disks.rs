@@ -60,7 +60,7 @@ pub fn slow(facts: &Facts) -> Argument {
                 .contra(DECISIVE, format!("{server}: the disk was not slow but stalled, no fsync returned"));
         }
     }
-    if argument.pro.is_empty() && facts.system.is_foreign() {
+    if argument.score() < DECISIVE && argument.contra.is_empty() && facts.system.is_foreign() {
         slow_elsewhere(facts, &mut argument);
     } else if argument.pro.is_empty() {
         slow_while_leading(facts, &mut argument);

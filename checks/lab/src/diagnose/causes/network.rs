@@ -119,14 +119,18 @@ fn followers(facts: &Facts, argument: &mut Argument) {
 /// Collects evidence for and against this cause: a follower is isolated until the end, while leadership is stable.
 pub fn server_cut_off(facts: &Facts) -> Argument {
     let mut argument = Argument::default();
-    let has_lost = |server: &str| facts.losses().any(|change| change.from.server == server);
+    let has_lost = |cut: &Isolation| {
+        facts
+            .losses()
+            .any(|change| change.from.server == cut.server && change.gap.until_us >= facts.span.from_us)
+    };
     // Nobody knows whether clients of other systems noticed, so a past isolation matters, too.
     let matters = |cut: &&Isolation| {
         let is_long = facts.system.is_foreign() && cut.span.us() >= 2 * facts.election_us;
         // Without any leader, the majority is lost.
         let middle = cut.span.from_us + cut.span.us() / 2;
         let is_led = !facts.system.is_foreign() || !facts.leaderless.iter().any(|gap| gap.covers(middle));
-        (is_long || facts.lasts(cut.span)) && is_led && !is_slow(facts, cut) && !has_lost(&cut.server)
+        (is_long || facts.lasts(cut.span)) && is_led && !is_slow(facts, cut) && !has_lost(cut)
     };
     if flaps(facts) >= FLAPS {
         argument.contra(DECISIVE, "leadership was lost again and again: the links are unstable");
@@ -200,7 +204,8 @@ pub fn majority_lost(facts: &Facts) -> Argument {
     // Without scrapes it is not known which servers were running.
     let has_scrapes = facts.series.iter().any(|own| !own.samples.is_empty());
     let gaps = facts.leaderless.iter().filter(|gap| has_scrapes && gap.us() > facts.election_us);
-    for gap in gaps {
+    // Logs may start before the first scrape.
+    for gap in gaps.filter(|gap| gap.until_us > facts.span.from_us) {
         let middle = gap.from_us + gap.us() / 2;
         let voters = facts.voters_at(middle);
         let majority = voters.len() / 2 + 1;

@@ -2,7 +2,8 @@
 //!
 //! The proxy knows the sender and the receiver of every byte: it finds the process that owns the other end of a
 //! connection in `/proc`. So it needs no knowledge of the protocol, no privileges, and no rules of a firewall. A server
-//! that can choose its own address connects from [`source`], which needs no search.
+//! that can choose its own address connects from [`source`], which needs no search. Nor do most of
+//! etcd's requests, which name their sender. The search is slow: on a busy machine, etcd would give up and dial again.
 
 use std::fs;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -11,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use raftlab_check::failure::Failure;
 use raftlab_core::NodeId;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncReadExt, AsyncWriteExt, Interest};
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
@@ -85,22 +86,24 @@ async fn forward<S: System>(
         return;
     }
     let outside = &processes.outside;
-    let dialer = || {
+    let search = || {
         let inode = inode(from, stream.local_addr().ok()?)?;
         let servers = processes.servers().clone();
         let mut servers =
             servers.into_iter().filter_map(|(name, server)| Some((name, server.incarnation?.pid())));
         servers.find(|(_, pid)| owns(*pid, inode)).map(|(name, _)| name)
     };
+    // Other connections must not wait for the search.
+    let dialer = || tokio::task::block_in_place(search);
     let known = match from.ip() {
         IpAddr::V4(ip) if ip.octets().starts_with(&SOURCES) => Some(NodeId(ip.octets()[3].into())),
-        _ => None,
+        _ => named(&processes, &stream).await,
     };
     let Some(from) = known.or_else(dialer) else { return };
     let began = Instant::now();
     outside.of(from).pass(name).await;
     // A dialer that has given up meanwhile would not have reached the server.
-    if began.elapsed() > GIVES_UP_AFTER && dialer().is_none() {
+    if began.elapsed() > GIVES_UP_AFTER && has_closed(&stream).await {
         return;
     }
     let Ok(target) = TcpStream::connect(to).await else { return };
@@ -108,6 +111,20 @@ async fn forward<S: System>(
     let _ = (stream.set_nodelay(true), target.set_nodelay(true));
     let ((requests, responses), (back, forth)) = (stream.into_split(), target.into_split());
     tokio::join!(pump(outside, (from, name), requests, forth), pump(outside, (name, from), back, responses));
+}
+
+/// Returns the sender that etcd's first request on a connection names, if it does.
+async fn named<S: System>(processes: &Processes<S>, stream: &TcpStream) -> Option<NodeId> {
+    let mut head = [0; 1024];
+    let length = stream.peek(&mut head).await.ok()?;
+    let head = String::from_utf8_lossy(&head[..length]);
+    let address: SocketAddr = head.split_once("X-Peerurls: http://")?.1.split_once('\r')?.0.parse().ok()?;
+    processes.servers().iter().find(|(_, server)| server.peer == address).map(|(name, _)| *name)
+}
+
+/// Returns whether the other end has closed a connection.
+async fn has_closed(stream: &TcpStream) -> bool {
+    !stream.ready(Interest::READABLE | Interest::WRITABLE).await.is_ok_and(|ready| !ready.is_read_closed())
 }
 
 /// Forwards one direction of a connection.

@@ -474,7 +474,11 @@ async fn change(
         proposal;
     let servers = processes.servers().clone();
     let peer = servers.get(&name).map(|server| url(server.peer));
-    let list: MemberList = client.send("/v3/cluster/member/list", &json!({}), false).await?;
+    let list = match proposal {
+        // A new member has no id. An extra request would let a later change overtake this one.
+        Proposal::Add(_) => MemberList { members: Vec::new() },
+        _ => client.send("/v3/cluster/member/list", &json!({}), false).await?,
+    };
     let id = list.members.into_iter().find(|own| own.peer_urls.iter().any(|own| Some(own) == peer.as_ref()));
     let id = id.map(|own| own.id);
     let (path, body) = match proposal {

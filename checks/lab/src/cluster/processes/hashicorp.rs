@@ -213,7 +213,11 @@ fn translate(flags: &[String]) -> Result<(Vec<String>, Vec<String>), Failure> {
             | ("--read-mode", "index")
             | ("--fsync", "always") => {}
             (
-                "--election-timeout" | "--snapshot-threshold" | "--trailing-logs" | "--snapshot-interval",
+                "--election-timeout"
+                | "--fast-heartbeats"
+                | "--snapshot-threshold"
+                | "--trailing-logs"
+                | "--snapshot-interval",
                 _,
             ) => {
                 arguments.push(format!("{flag}={value}"));

@@ -58,6 +58,7 @@ func main() {
 	flag.Uint64Var(&config.SnapshotThreshold, "snapshot-threshold", config.SnapshotThreshold, "number of entries until a snapshot is taken")
 	flag.Uint64Var(&config.TrailingLogs, "trailing-logs", config.TrailingLogs, "number of entries that stay in the log after a snapshot")
 	flag.DurationVar(&config.SnapshotInterval, "snapshot-interval", time.Second, "how often the number of entries is checked")
+	isFast := flag.Bool("fast-heartbeats", true, "handle heartbeats outside the main loop, as Consul does; they can race with an election")
 	shows := flag.Bool("version", false, "print the version of hashicorp/raft")
 	flag.Parse()
 	if *shows {
@@ -110,6 +111,9 @@ func main() {
 	state := &state{disk: disk, Pairs: map[string]pair{}, Sessions: map[uint64]answered{}}
 	node, err := raft.NewRaft(config, state, logs, disk, &snapshotStore{snapshots, disk}, transport)
 	check(err)
+	if !*isFast {
+		network.SetHeartbeatHandler(nil)
+	}
 	server := &server{name: *name, raft: node, state: state, disk: disk, transport: transport, start: time.Now()}
 	server.logLeaders(config.Logger)
 

@@ -236,6 +236,10 @@ impl System for Etcd {
         let variables = connection.request(&HttpRequest::get("/debug/vars")).await.ok()?;
         let now = processes.run.now();
         let Variables { raft } = serde_json::from_slice(&variables).ok()?;
+        if raft.term == 0 {
+            // A server that is stopping shows only zeros.
+            return None;
+        }
         let request = HttpRequest::post("/v3/cluster/member/list", &json!({}));
         let answer = connection.request(&request).await.ok();
         let names = lock(&processes.system.names).clone();

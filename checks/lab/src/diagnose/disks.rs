@@ -119,7 +119,7 @@ fn slow(own: &Series, heartbeat_us: u64, election_us: u64) -> Vec<(Span, u64)> {
         let continues = std::mem::take(&mut fast) < RECOVERED && outliers.is_some();
         // A pause stretches the fsync that it interrupts. A slow disk shows in other fsyncs, too.
         let wakes = |silence: &Silence| (one.at_us..=next.at_us).contains(&silence.span.until_us);
-        if own.silences.iter().any(wakes) {
+        if outliers <= Some(1) && own.silences.iter().any(wakes) {
             continue;
         }
         // An fsync that returned now started earlier.

@@ -20,6 +20,7 @@ pub struct UpArgs {
 
 /// Options that `up`, `run`, `demo` and `soak` share.
 #[derive(Clone, Debug, Default, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "independent switches")]
 pub struct RunOptions {
     /// Whether the run is one of several, so that `runs/latest` does not point to it.
     #[arg(skip)]

@@ -1,4 +1,4 @@
-//! Logs of other systems: etcd's two formats, hashicorp/raft's, and each of them in an export of journald.
+//! Logs of other systems: the plain and JSON formats of etcd and hashicorp/raft, and each of them in an export of journald.
 
 use jiff::Timestamp;
 use jiff::civil::DateTime;
@@ -46,6 +46,8 @@ pub enum Kind {
     SlowFsync,
     /// The server guesses that its disk is slow, because heartbeats were late.
     BlamesDisk,
+    /// Heartbeats were late, and the server gives no reason.
+    LateHeartbeat,
     /// An entry took longer than 100 ms to apply.
     SlowApply,
     /// Requests or messages were dropped because too many were waiting.
@@ -63,6 +65,7 @@ const KINDS: &[(&str, Kind)] = &[
     ("slow fdatasync", Kind::SlowFsync),
     ("wal: sync duration of", Kind::SlowFsync),
     ("likely from slow disk", Kind::BlamesDisk),
+    ("failed to send out heartbeat on time", Kind::LateHeartbeat),
     ("apply request took too long", Kind::SlowApply),
     ("took too long (", Kind::SlowApply),
     ("too many requests", Kind::QueueFull),
@@ -75,7 +78,12 @@ const KINDS: &[(&str, Kind)] = &[
 ];
 
 /// Fields of JSON logs that belong to the message, and how etcd's plain format writes them.
-const FIELDS: [(&str, &str); 3] = [("error", ""), ("took", "took "), ("local-member-cluster-id", "local=")];
+const FIELDS: [(&str, &str); 4] = [
+    ("exceeded-duration", "late for "),
+    ("error", ""),
+    ("took", "took "),
+    ("local-member-cluster-id", "local="),
+];
 
 /// The contents of a server's log.
 #[derive(Clone, Debug, Default)]
@@ -101,6 +109,15 @@ struct Line {
     text: String,
 }
 
+impl Remark {
+    /// Returns by how much a heartbeat was late, if the line says so and it was a second or more.
+    pub fn late_by(&self) -> Option<&str> {
+        let late = self.says.split_once(" for ")?.1.split([',', ')']).next()?;
+        let has_seconds = late.strip_suffix('s')?.ends_with(|last: char| last.is_ascii_digit());
+        (matches!(self.kind, Kind::BlamesDisk | Kind::LateHeartbeat) && has_seconds).then_some(late)
+    }
+}
+
 impl Kind {
     /// Finds the meaning of a log line.
     pub fn of(text: &str) -> Option<Kind> {
@@ -115,8 +132,12 @@ pub fn is_log(text: &str) -> bool {
 
 /// Reads a log. `server` is the server's name, unless the log contains the name of its host.
 pub fn read(file: &str, server: &str, text: &str) -> Log {
-    let programs =
-        [("agent.server", System::Consul), ("storage.raft", System::Vault), ("nomad", System::Nomad)];
+    let programs = [
+        ("agent.server", System::Consul),
+        ("storage.raft", System::Vault),
+        ("nomad", System::Nomad),
+        ("\"@message\"", System::Consul),
+    ];
     let program = programs.iter().find(|(part, _)| text.contains(part));
     let system = program.map_or(System::Etcd, |(_, system)| *system);
     let mut log = Log { server: server.to_string(), system, ..Log::default() };
@@ -195,6 +216,15 @@ fn parse(raw: &str) -> Option<Line> {
         let at_us = field("__REALTIME_TIMESTAMP")?.parse().ok()?;
         let text = parse(message).map_or_else(|| message.to_string(), |line| line.text);
         return Some(Line { at_us, host: field("_HOSTNAME").map(str::to_string), text });
+    }
+    if let Some(message) = field("@message") {
+        // hashicorp/raft.
+        let term = json.get("term").map_or(String::new(), |term| format!(" term={term}"));
+        return Some(Line {
+            at_us: timestamp(field("@timestamp")?)?,
+            host: None,
+            text: format!("{message}{term}"),
+        });
     }
     let at_us = match json.get("ts")? {
         Value::String(time) => timestamp(time)?,

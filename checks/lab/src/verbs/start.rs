@@ -84,7 +84,7 @@ impl Start {
     }
 
     /// Checks that this machine has everything that the run needs.
-    fn check(&self) -> Result<(), Failure> {
+    pub(super) fn check(&self) -> Result<(), Failure> {
         if let Some(message) = self.lacks() {
             return Err(Failure { exit: exit::INCOMPLETE, message });
         }
@@ -141,18 +141,18 @@ impl Start {
         let greeting = if scenario.is_some() { where_it_is } else { first_steps };
         let has_scenario = scenario.is_some();
         let is_recorded = !options.no_record;
-        let settings =
-            Settings { command, seed, initial_voters, flags, is_recorded, samples: Samples::All, scenario };
+        let samples = if options.is_scraped { Samples::Scrapes } else { Samples::All };
+        let settings = Settings { command, seed, initial_voters, flags, is_recorded, samples, scenario };
         let plan = Plan { on, dir: dir.clone(), settings, greeting };
         let ended = if is_repeated { supervise::run_twice(plan, to) } else { supervise::run(plan, to) };
-        if !matches!(on, On::Etcd | On::Hashicorp) {
+        if !on.is_foreign() {
             compress_journals(&dir.join(JOURNALS));
         }
         if on != On::Sim {
             let is_good = ended.as_ref().is_ok_and(|ended| ended.exit == exit::OK);
-            let is_kept = options.keep_data || !is_good;
+            let is_kept = options.keep_data || !(is_good || options.is_scraped);
             tidy(&dir, is_kept);
-            if on == On::Udp && !is_kept && size(&dir) > RUN_BYTES_MAX {
+            if !is_kept && !options.is_scraped && size(&dir) > RUN_BYTES_MAX {
                 // If that fails, the run only takes more space.
                 let _ = delete_recordings(&dir, has_scenario);
             }
@@ -199,7 +199,10 @@ fn free_zeros(path: &Path) -> io::Result<()> {
         return fs::read_dir(path)?.try_for_each(|entry| free_zeros(&entry?.path()));
     }
     let bytes = fs::read(path)?;
-    let end = bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
+    // etcd reserves 128 MB, which is too much to look at byte by byte.
+    let zeros = [0; 4096];
+    let end = bytes.chunks(zeros.len()).rposition(|block| block != &zeros[..block.len()]);
+    let end = end.map_or(0, |last| (last + 1) * zeros.len());
     let file = File::options().write(true).open(path)?;
     file.set_len(end as u64)?;
     file.set_len(bytes.len() as u64)

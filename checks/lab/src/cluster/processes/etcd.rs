@@ -153,6 +153,8 @@ impl System for Etcd {
 
     const LOG_DIR: &'static str = "member/wal";
 
+    const HAS_SESSIONS: bool = false;
+
     const ADDS_BEFORE_START: bool = true;
 
     fn version(&self) -> Option<String> {
@@ -234,6 +236,10 @@ impl System for Etcd {
         let variables = connection.request(&HttpRequest::get("/debug/vars")).await.ok()?;
         let now = processes.run.now();
         let Variables { raft } = serde_json::from_slice(&variables).ok()?;
+        if raft.term == 0 {
+            // A server that is stopping shows only zeros.
+            return None;
+        }
         let request = HttpRequest::post("/v3/cluster/member/list", &json!({}));
         let answer = connection.request(&request).await.ok();
         let names = lock(&processes.system.names).clone();
@@ -472,7 +478,11 @@ async fn change(
         proposal;
     let servers = processes.servers().clone();
     let peer = servers.get(&name).map(|server| url(server.peer));
-    let list: MemberList = client.send("/v3/cluster/member/list", &json!({}), false).await?;
+    let list = match proposal {
+        // A new member has no id. An extra request would let a later change overtake this one.
+        Proposal::Add(_) => MemberList { members: Vec::new() },
+        _ => client.send("/v3/cluster/member/list", &json!({}), false).await?,
+    };
     let id = list.members.into_iter().find(|own| own.peer_urls.iter().any(|own| Some(own) == peer.as_ref()));
     let id = id.map(|own| own.id);
     let (path, body) = match proposal {

@@ -60,7 +60,7 @@ pub fn slow(facts: &Facts) -> Argument {
                 .contra(DECISIVE, format!("{server}: the disk was not slow but stalled, no fsync returned"));
         }
     }
-    if argument.pro.is_empty() && facts.system.is_foreign() {
+    if argument.score() < DECISIVE && argument.contra.is_empty() && facts.system.is_foreign() {
         slow_elsewhere(facts, &mut argument);
     } else if argument.pro.is_empty() {
         slow_while_leading(facts, &mut argument);
@@ -390,7 +390,11 @@ fn no_slow_sync(facts: &Facts) -> String {
 /// Describes the median fsync latency of every disk except that of server `but`.
 fn others(facts: &Facts, but: &str) -> String {
     let others = facts.disks.iter().filter(|disk| disk.server != but);
-    let said: Vec<String> =
-        others.map(|disk| format!("{} has a median of {}", disk.server, duration(disk.p50_us))).collect();
+    let said: Vec<String> = others
+        .map(|disk| match disk.p50_us {
+            0 => format!("{} shows no slow fsync", disk.server),
+            median => format!("{} has a median of {}", disk.server, duration(median)),
+        })
+        .collect();
     said.join(", ")
 }

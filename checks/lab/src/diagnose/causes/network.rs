@@ -12,7 +12,7 @@ use super::super::replication::Backlog;
 use super::super::series::{Series, Then};
 use super::disks::slow_majority;
 use crate::run::clock::Span;
-use crate::run::sample::Sample;
+use crate::run::sample::{Role, Sample};
 
 /// Share of lost datagrams, from 0 to 1, from which on a link counts as bad.
 const LOST: f64 = 0.05;
@@ -119,14 +119,18 @@ fn followers(facts: &Facts, argument: &mut Argument) {
 /// Collects evidence for and against this cause: a follower is isolated until the end, while leadership is stable.
 pub fn server_cut_off(facts: &Facts) -> Argument {
     let mut argument = Argument::default();
-    let has_lost = |server: &str| facts.losses().any(|change| change.from.server == server);
+    let has_lost = |cut: &Isolation| {
+        facts
+            .losses()
+            .any(|change| change.from.server == cut.server && change.gap.until_us >= facts.span.from_us)
+    };
     // Nobody knows whether clients of other systems noticed, so a past isolation matters, too.
     let matters = |cut: &&Isolation| {
         let is_long = facts.system.is_foreign() && cut.span.us() >= 2 * facts.election_us;
         // Without any leader, the majority is lost.
         let middle = cut.span.from_us + cut.span.us() / 2;
         let is_led = !facts.system.is_foreign() || !facts.leaderless.iter().any(|gap| gap.covers(middle));
-        (is_long || facts.lasts(cut.span)) && is_led && !is_slow(facts, cut) && !has_lost(&cut.server)
+        (is_long || facts.lasts(cut.span)) && is_led && !is_slow(facts, cut) && !has_lost(cut)
     };
     if flaps(facts) >= FLAPS {
         argument.contra(DECISIVE, "leadership was lost again and again: the links are unstable");
@@ -200,7 +204,8 @@ pub fn majority_lost(facts: &Facts) -> Argument {
     // Without scrapes it is not known which servers were running.
     let has_scrapes = facts.series.iter().any(|own| !own.samples.is_empty());
     let gaps = facts.leaderless.iter().filter(|gap| has_scrapes && gap.us() > facts.election_us);
-    for gap in gaps {
+    // Logs may start before the first scrape.
+    for gap in gaps.filter(|gap| gap.until_us > facts.span.from_us) {
         let middle = gap.from_us + gap.us() / 2;
         let voters = facts.voters_at(middle);
         let majority = voters.len() / 2 + 1;
@@ -272,10 +277,10 @@ fn unstable(facts: &Facts, argument: &mut Argument) {
             .pro(DECISIVE, format!("no leader {span}, although a majority answered and some votes arrived"));
         argument.pro(STRONG, "disks were fast, so messages were lost or late");
     }
-    let slow = facts.backlog.as_ref().filter(|backlog| !backlog.is_overload);
-    if let Some(Backlog { wait_us, span, .. }) = slow {
+    let slow = facts.backlog.as_ref().filter(|backlog| backlog.is_overload != Some(true));
+    if let Some(backlog @ Backlog { wait_us, span, .. }) = slow {
         let (wait, span) = (duration(*wait_us), facts.span_of(*span));
-        argument.pro(DECISIVE, format!("a write waited about {wait} {span}, although disks were fast and entries were applied quickly"));
+        argument.pro(backlog.weight(), format!("a write waited about {wait} {span}, although disks were fast and entries were applied quickly"));
     }
     for lag in &facts.lags {
         let Some(cut) = facts.isolations.iter().find(|cut| cut.server == lag.server) else { continue };
@@ -328,7 +333,13 @@ fn stuck(facts: &Facts) -> Option<Span> {
                     .iter()
                     .any(|cut| cut.server == own.by && cut.span.us() >= 3 * facts.election_us)
         });
-        gap.us() >= STUCK_ELECTIONS * facts.election_us && up >= facts.majority() && !is_slow && !is_return
+        // A gap may only be the time between two scrapes.
+        let is_seen = |own: &Series| own.was(Role::PreCandidate, **gap) || own.was(Role::Candidate, **gap);
+        (facts.has_terms || facts.series.iter().any(is_seen))
+            && gap.us() >= STUCK_ELECTIONS * facts.election_us
+            && up >= facts.majority()
+            && !is_slow
+            && !is_return
     };
     let gaps = facts.leaderless.iter().filter(|_| facts.system.is_foreign()).filter(is_stuck);
     gaps.copied().max_by_key(|gap| gap.us())

@@ -2,7 +2,8 @@
 //!
 //! The proxy knows the sender and the receiver of every byte: it finds the process that owns the other end of a
 //! connection in `/proc`. So it needs no knowledge of the protocol, no privileges, and no rules of a firewall. A server
-//! that can choose its own address connects from [`source`], which needs no search.
+//! that can choose its own address connects from [`source`], which needs no search. Nor do most of
+//! etcd's requests, which name their sender. The search is slow: on a busy machine, etcd would give up and dial again.
 
 use std::fs;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -11,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use raftlab_check::failure::Failure;
 use raftlab_core::NodeId;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncReadExt, AsyncWriteExt, Interest};
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
@@ -85,22 +86,24 @@ async fn forward<S: System>(
         return;
     }
     let outside = &processes.outside;
-    let dialer = || {
+    let search = || {
         let inode = inode(from, stream.local_addr().ok()?)?;
         let servers = processes.servers().clone();
         let mut servers =
             servers.into_iter().filter_map(|(name, server)| Some((name, server.incarnation?.pid())));
         servers.find(|(_, pid)| owns(*pid, inode)).map(|(name, _)| name)
     };
+    // Other connections must not wait for the search.
+    let dialer = || tokio::task::block_in_place(search);
     let known = match from.ip() {
         IpAddr::V4(ip) if ip.octets().starts_with(&SOURCES) => Some(NodeId(ip.octets()[3].into())),
-        _ => None,
+        _ => named(&processes, &stream).await,
     };
     let Some(from) = known.or_else(dialer) else { return };
     let began = Instant::now();
     outside.of(from).pass(name).await;
     // A dialer that has given up meanwhile would not have reached the server.
-    if began.elapsed() > GIVES_UP_AFTER && dialer().is_none() {
+    if began.elapsed() > GIVES_UP_AFTER && has_closed(&stream).await {
         return;
     }
     let Ok(target) = TcpStream::connect(to).await else { return };
@@ -108,6 +111,20 @@ async fn forward<S: System>(
     let _ = (stream.set_nodelay(true), target.set_nodelay(true));
     let ((requests, responses), (back, forth)) = (stream.into_split(), target.into_split());
     tokio::join!(pump(outside, (from, name), requests, forth), pump(outside, (name, from), back, responses));
+}
+
+/// Returns the sender that etcd's first request on a connection names, if it does.
+async fn named<S: System>(processes: &Processes<S>, stream: &TcpStream) -> Option<NodeId> {
+    let mut head = [0; 1024];
+    let length = stream.peek(&mut head).await.ok()?;
+    let head = String::from_utf8_lossy(&head[..length]);
+    let address: SocketAddr = head.split_once("X-Peerurls: http://")?.1.split_once('\r')?.0.parse().ok()?;
+    processes.servers().iter().find(|(_, server)| server.peer == address).map(|(name, _)| *name)
+}
+
+/// Returns whether the other end has closed a connection.
+async fn has_closed(stream: &TcpStream) -> bool {
+    !stream.ready(Interest::READABLE | Interest::WRITABLE).await.is_ok_and(|ready| !ready.is_read_closed())
 }
 
 /// Forwards one direction of a connection.
@@ -126,19 +143,21 @@ async fn pump(
             let length = source.read(&mut segment).await.unwrap_or(0);
             segment.truncate(length);
             // The end of a connection needs a segment, too.
-            latest = latest.max(Instant::now() + sender.pass(to).await);
-            if sends.send((latest, segment)).await.is_err() || length == 0 {
+            let sent = Instant::now();
+            latest = latest.max(sent + sender.pass(to).await);
+            if sends.send((sent, latest, segment)).await.is_err() || length == 0 {
                 return;
             }
         }
     };
     let arrive = async move {
-        while let Some((at, segment)) = arrives.recv().await {
+        while let Some((sent, at, segment)) = arrives.recv().await {
             tokio::time::sleep_until(at.into()).await;
             if segment.is_empty() || sink.write_all(&segment).await.is_err() {
                 return;
             }
-            lock(&receiver.heard).insert(from, Instant::now());
+            // Bytes that were on their way when a link was cut must not count as a later contact.
+            lock(&receiver.heard).entry(from).and_modify(|last| *last = sent.max(*last)).or_insert(sent);
         }
     };
     tokio::join!(send, arrive);
@@ -148,13 +167,10 @@ async fn pump(
 /// closed.
 fn inode(socket: SocketAddr, peer: SocketAddr) -> Option<u64> {
     let table = fs::read_to_string("/proc/net/tcp").ok()?;
-    let (own, other) = (format!(":{:04X} ", socket.port()), format!(":{:04X} ", peer.port()));
-    // Most rows belong to other connections: there can be thousands.
-    let row = table.lines().find(|row| {
-        let (local, remote) = (row.find(&own), row.find(&other));
-        local.zip(remote).is_some_and(|(local, remote)| local < remote)
-    });
-    row?.split_whitespace().nth(9)?.parse().ok().filter(|inode| *inode > 0)
+    let host = u32::from_ne_bytes(Ipv4Addr::LOCALHOST.octets());
+    // There can be thousands of rows. A search in each of them would starve the other connections.
+    let (_, rest) = table.split_once(&format!(":{:04X} {host:08X}:{:04X} ", socket.port(), peer.port()))?;
+    rest.split_whitespace().nth(6)?.parse().ok().filter(|inode| *inode > 0)
 }
 
 /// Returns whether a process has this socket open.

@@ -110,16 +110,10 @@ impl Checker {
     pub fn explore(&self, check: String, number: usize) -> Result<World> {
         let dir = self.dir.join(format!("{check}-{number}"));
         fs::create_dir_all(&dir)?;
-        let differing = dir.join("differing.txt");
-        fs::write(&differing, "")?;
-        let mut search = self.search(&check, number, &dir);
         let start = Instant::now();
-        search.env("MUTANTS_DIFFERING", &differing);
-        let exit = exit_within(&mut search, Duration::MAX)?;
-        ensure!(exit == Some(0), "`check run {check} --world {number}` fails with the correct core");
+        let differing = differing(self.search(&check, number, &dir), &dir.join("differing.txt"))
+            .with_context(|| format!("check run {check} --world {number}"))?;
         let report = report(&dir)?;
-        let differing = fs::read_to_string(&differing)?;
-        let differing = differing.lines().map(str::parse).collect::<Result<_, _>>()?;
         let states = report["states"].as_u64().context("states")?;
         Ok(World { check, number, states, seconds: start.elapsed().as_secs_f64(), differing })
     }
@@ -151,6 +145,14 @@ impl Checker {
             .arg(dir);
         search
     }
+}
+
+/// Runs a command with the correct core, and returns the mutants that would make a difference. They are noted in `file`.
+pub fn differing(mut command: Command, file: &Path) -> Result<BTreeSet<usize>> {
+    fs::write(file, "")?;
+    let exit = exit_within(command.env("MUTANTS_DIFFERING", file), Duration::MAX)?;
+    ensure!(exit == Some(0), "this command fails with the correct core");
+    Ok(fs::read_to_string(file)?.lines().map(str::parse).collect::<Result<_, _>>()?)
 }
 
 /// Returns a command that runs `program` with at most [`MAX_MEMORY`].

@@ -1,23 +1,33 @@
 //! Random executions, for comparison: `lab random` on each mutant.
 
-use std::ops::RangeInclusive;
+use std::collections::BTreeSet;
 use std::path::Path;
+use std::process::Command;
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 use serde::{Deserialize, Serialize};
 
-use crate::judge::{exit_within, with_memory_limit};
+use crate::judge::{differing, exit_within, with_memory_limit};
 
-/// Seeds for each mutant. They run in parts, because the first few catch most mutants.
-const SEEDS: [RangeInclusive<u32>; 6] = [1..=1, 2..=4, 5..=16, 17..=48, 49..=128, 129..=300];
+/// Number of seeds for each mutant.
+pub const SEEDS: u32 = 300;
 
-/// Maximum duration of `lab random` for its start, and for each seed.
-const LIMIT: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(1));
+/// Maximum duration of `lab random` with one seed. The correct core takes less than a second.
+const LIMIT: Duration = Duration::from_secs(15);
 
 /// Exit codes of `lab random` that stand for a violation: of safety, liveness, determinism, linearizability, or of the
 /// journals' replay.
 const VIOLATIONS: [i32; 5] = [12, 13, 22, 23, 24];
+
+/// A seed, and its run with the correct core.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Seed {
+    /// The seed.
+    pub number: u32,
+    /// Mutants that make a difference in this run.
+    differing: BTreeSet<usize>,
+}
 
 /// Result of `lab random` for one mutant.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -50,19 +60,30 @@ impl Outcome {
     }
 }
 
-/// Runs all seeds with this mutant, until one does not pass. Mutant 0 is the correct core. `dir` is for reports.
-pub fn run(program: &Path, mutant: usize, dir: &Path) -> Result<Outcome> {
-    for seeds in SEEDS {
-        let count = seeds.end() - seeds.start() + 1;
-        let mut random = with_memory_limit(program);
-        random.args(["random", "--seeds", &count.to_string(), "--seed", &seeds.start().to_string()]);
-        random.args(["--no-shrink", "--quiet"]).current_dir(dir);
-        random.env("MUTANT", mutant.to_string()).env("RAYON_NUM_THREADS", "1");
-        match exit_within(&mut random, LIMIT.0 + LIMIT.1 * count)? {
+/// Runs one seed with the correct core, which must pass. `dir` is for reports.
+pub fn run_correct(program: &Path, number: u32, dir: &Path) -> Result<Seed> {
+    let differing = differing(random(program, number, dir), &dir.join(format!("reports/seed-{number}.txt")));
+    Ok(Seed {
+        number,
+        differing: differing.with_context(|| format!("lab random --seeds 1 --seed {number}"))?,
+    })
+}
+
+/// Runs the seeds in which this mutant makes a difference, until one does not pass.
+pub fn run(program: &Path, mutant: usize, seeds: &[&Seed], dir: &Path) -> Result<Outcome> {
+    for seed in seeds.iter().filter(|seed| seed.differing.contains(&mutant)) {
+        match exit_within(random(program, seed.number, dir).env("MUTANT", mutant.to_string()), LIMIT)? {
             Some(0) => {}
             Some(code) if VIOLATIONS.contains(&code) => return Ok(Outcome::Caught),
             _ => return Ok(Outcome::NoVerdict),
         }
     }
     Ok(Outcome::Missed)
+}
+
+fn random(program: &Path, seed: u32, dir: &Path) -> Command {
+    let mut random = with_memory_limit(program);
+    random.args(["random", "--seeds", "1", "--seed", &seed.to_string(), "--no-shrink", "--quiet"]);
+    random.current_dir(dir).env("RAYON_NUM_THREADS", "1");
+    random
 }

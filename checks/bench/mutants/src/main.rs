@@ -25,12 +25,12 @@ use std::hash::{DefaultHasher, Hasher};
 use std::path::{Path, PathBuf};
 use std::thread::available_parallelism;
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use clap::Parser;
 
 use self::journal::Journal;
 use self::judge::{Checker, Finding, World};
-use self::lab::{InLab, Outcome};
+use self::lab::{InLab, Outcome, Seed};
 use self::list::Mutant;
 
 /// Counts how many small changes of the Raft core `check` notices
@@ -119,15 +119,19 @@ fn caught<'a>(findings: impl Iterator<Item = &'a Finding>) -> BTreeSet<&'a str> 
 /// Runs `lab random` on these mutants. Returns the outcome for each of them, by name.
 fn random(mutants: &[&Mutant], dir: &Path, threads: usize) -> Result<BTreeMap<String, Outcome>> {
     let program = copy::build(dir, "raftlab-lab", "lab")?;
-    let mut journal: Journal<InLab> = Journal::open(&dir.join("lab.jsonl"), fingerprint(&program)?)?;
-    if journal.results().next().is_none() {
-        ensure!(lab::run(&program, 0, dir)? == Outcome::Missed, "`lab random` fails with the correct core");
-    }
+    let build = fingerprint(&program)?;
+    let mut seeds: Journal<Seed> = Journal::open(&dir.join("seeds.jsonl"), build)?;
+    let open = (1..=lab::SEEDS).filter(|number| seeds.results().all(|seed| seed.number != *number)).collect();
+    seeds.add_all(threads, open, |number| lab::run_correct(&program, number, dir), |_, _| ())?;
+    let mut seeds: Vec<&Seed> = seeds.results().collect();
+    seeds.sort_by_key(|seed| seed.number);
+
+    let mut journal: Journal<InLab> = Journal::open(&dir.join("lab.jsonl"), build)?;
     let mut open = mutants.to_vec();
     open.retain(|mutant| journal.results().all(|result| result.name != mutant.name));
     let count = open.len();
     let work = |mutant: &Mutant| {
-        Ok(InLab { name: mutant.name.clone(), outcome: lab::run(&program, mutant.number, dir)? })
+        Ok(InLab { name: mutant.name.clone(), outcome: lab::run(&program, mutant.number, &seeds, dir)? })
     };
     journal.add_all(threads, open, work, |done, result| {
         println!("{done} of {count}  lab random: {}", result.outcome.name());

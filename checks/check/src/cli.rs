@@ -290,7 +290,7 @@ pub struct RandomArgs {
     /// Take only part I of N, to divide the walks among N machines: 1/4 to 4/4
     #[arg(long, value_name = "I/N", value_parser = shard, default_value = "1/1")]
     pub shard: (u64, u64),
-    /// Exit with 0 instead of 3 if no violation is found
+    /// Exit with 0 if no violation is found. The default is 3 (incomplete), because random walks can miss states
     #[arg(long)]
     pub allow_incomplete: bool,
     /// Bounds.

@@ -120,6 +120,14 @@ pub struct Linearizability {
 ///
 /// If `dir` is not a directory, or has no readable `faults.jsonl`.
 pub fn story(dir: &Path) -> Result<Stream, Failure> {
+    // The page of a large run is all that is left of its journals.
+    let in_page = || {
+        let page = std::fs::read_to_string(dir.join("index.html")).ok()?;
+        serde_json::from_str(page.split_once("id=\"data\">")?.1.split_once("</script>")?.0).ok()
+    };
+    if let Some(stream) = dir.join(judgements::DELETED).exists().then(in_page).flatten() {
+        return Ok(stream);
+    }
     story_and_requests(dir, &judgements::judge(dir)?).map(|(story, _)| story)
 }
 

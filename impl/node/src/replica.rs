@@ -72,7 +72,7 @@ pub struct StepOutput {
     pub messages: Vec<(NodeId, Message)>,
     /// Inputs for the state machine, in order.
     pub for_state_machine: Vec<StateMachineInput>,
-    /// Answer to the input, if that was a request.
+    /// Immediate answer if the input was a client's request, such as `Proposed` or `NotLeader`.
     pub answer: Option<Answer>,
     /// Reads that this server will not answer, because it is no longer the leader.
     pub refused: Vec<ReadId>,

@@ -233,7 +233,9 @@ impl Client {
         // A configuration change takes as long as two commands, and no other server is tried meanwhile.
         let is_change = matches!(request.request, ClientRequest::Change(_) | ClientRequest::Transfer(_));
         let deadline = self.retry.deadline();
-        let timeout_at = if is_change { deadline } else { deadline.min(now.after(ATTEMPT_TIMEOUT)) };
+        let has_no_other = self.only.is_some() && servers.len() == 1;
+        let timeout_at =
+            if is_change || has_no_other { deadline } else { deadline.min(now.after(ATTEMPT_TIMEOUT)) };
         NextStep::Request { server, attempt: request.attempt, ask, timeout_at }
     }
 

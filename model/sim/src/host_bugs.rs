@@ -62,7 +62,7 @@ pub trait HostBugs: fmt::Debug + Send + Sync {
         false
     }
 
-    /// Changes a message that was checked earlier, so that it passes any check now.
+    /// Changes a postponed message so that the core accepts it, like a server that does not check it a second time.
     fn skip_check(&self, _raft: &Raft, _message: &mut Message) {}
 
     /// Returns additional messages that the core receives, although no server sent them.

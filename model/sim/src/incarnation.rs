@@ -385,8 +385,8 @@ impl DiskCondition<'_> {
     }
 }
 
-/// Returns the index after which `message` replaces entries of the log, or `None` if it replaces none. The store is
-/// assumed to delete everything after `prev` before it appends.
+/// Returns the index after which `message` replaces entries of the log, or `None` if it replaces none. For a host
+/// bug that first deletes everything after `prev`, and then appends.
 fn replaced_after(raft: &Raft, message: &Message) -> Option<Index> {
     match &message.body {
         Body::AppendEntries { prev, entries, .. } if !entries.is_empty() => {

@@ -10,7 +10,7 @@ use super::applied_log::fingerprint;
 /// Every message that was sent, by fingerprint.
 ///
 /// The network may drop entries from the end of an AppendEntries (`wire.rs`). Its fingerprint therefore leaves out the
-/// entries, and only their largest number is kept. Log Matching checks their contents.
+/// entries, and the map keeps how many the longest message had. Log Matching checks their contents.
 #[derive(Debug, Default)]
 pub struct SentMessages(HashMap<u64, usize, BuildHasherDefault<FingerprintHasher>>);
 

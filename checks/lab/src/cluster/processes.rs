@@ -324,7 +324,7 @@ impl<S: System> Backend for Arc<Processes<S>> {
         Box::pin(async move {
             let Ok(mut connection) = self.connect(server) else { return };
             if self.is_foreign() && self.run.is_ending() {
-                // Only samples show matchIndex, and the last leader may be younger than the latest one.
+                // Only samples show matchIndex, and a leader may have been elected since the last one.
                 follow::take_sample(self, server, &mut connection).await;
             }
             let page = connection.metrics().await.ok();

@@ -50,7 +50,7 @@ pub struct Settings {
     pub scenario: Option<Scenario>,
 }
 
-/// Samples that are taken of servers at regular times. Of real servers, all are taken, or scrapes.
+/// Samples that are taken of servers at regular times. Real servers support only `All` and `Scrapes`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Samples {
     /// No samples.

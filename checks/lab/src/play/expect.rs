@@ -63,7 +63,7 @@ pub async fn await_outcome(cluster: &Cluster, expect: &Expect) -> Outcome {
         if is_decided || is_over {
             let evidence = (!holds).then(|| evidence(cluster, &view));
             let after_ms = u64::try_from(waited.as_millis()).unwrap_or(u64::MAX);
-            let differs = if holds { None } else { explain(cluster, expect, began).await };
+            let differs = if holds { None } else { explain(cluster, expect, &mut before).await };
             return Outcome { text: expect.to_string(), holds, after_ms, evidence, differs };
         }
         cluster.backend.sleep(LOOKS_EVERY.min(expect.within.saturating_sub(waited))).await;
@@ -76,13 +76,20 @@ pub async fn await_outcome(cluster: &Cluster, expect: &Expect) -> Outcome {
 }
 
 /// Returns why another system did not meet an expectation in time, if that is no failure.
-async fn explain(cluster: &Cluster, expect: &Expect, began: Moment) -> Option<String> {
+async fn explain(cluster: &Cluster, expect: &Expect, before: &mut Before) -> Option<String> {
     let system = cluster.backend.version()?;
     if expect.what != Expected::Leader(None) {
         return cluster.backend.explain(&expect.what);
     }
     // The times in scenarios fit raftlab's elections.
-    cluster.await_leader(expect.within).await.ok()?;
+    let began = before.began;
+    while !is_true(cluster, &cluster.look().await, &expect.what, before).await {
+        if began.until(cluster.run.now()) >= 2 * expect.within {
+            return None;
+        }
+        cluster.backend.sleep(LOOKS_EVERY).await;
+        before.looked = cluster.run.now();
+    }
     let ms = began.until(cluster.run.now()).as_millis();
     Some(format!(
         "{system} has a leader only after {ms} ms: its timeouts are random, and votes can split (§5.2)"

@@ -54,7 +54,7 @@ async fn add(cluster: &Cluster, server: NodeId) -> Result<(), Failure> {
     .await?;
     cluster.run.add_fault(cluster.run.now(), "member", Some(server), &format!("{server} is a learner"));
     if is_added_first {
-        // It asks any member for the configuration, and ends if that does not contain it yet.
+        // A new etcd server exits if the member that it asks does not know it yet.
         let began = cluster.run.now();
         while began.until(cluster.run.now()) < LEADS_WITHIN
             && cluster.look().await.statuses().any(|own| standing(own, &name).is_none())

@@ -134,7 +134,7 @@ pub const VERBS: &[Verb] = &[
         Group::Fault,
         "edit-cluster",
         "edit-cluster n3 n1,n2,n3,n4",
-        "gives a server wrong initial voters at its next start: an operator's mistake",
+        "gives a server wrong initial voters at its next start; on other systems, also an empty disk",
     ),
     verb(
         Group::Fault,

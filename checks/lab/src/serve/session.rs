@@ -227,13 +227,18 @@ pub fn play_and<T>(
 fn check_size(scenario: &Scenario) -> Result<(), Refused> {
     const HEARTBEATS_PER_SECOND: u128 = 30;
     const UNLIMITED_RATE: u32 = 10_000;
-    let (mut rate, mut work) = (0, 0);
+    let (mut rate, mut load_left, mut work) = (0, Duration::ZERO, 0);
     for step in &scenario.steps {
         match &step.command {
-            Command::Load(load) => rate = load.rate.unwrap_or(UNLIMITED_RATE),
+            Command::Load(load) => {
+                (rate, load_left) =
+                    (load.rate.unwrap_or(UNLIMITED_RATE), load.lasts.unwrap_or(Duration::MAX));
+            }
             Command::StopLoad => rate = 0,
             Command::Wait(time) | Command::Expect(Expect { within: time, .. }) => {
-                work += time.as_millis() * (HEARTBEATS_PER_SECOND + u128::from(rate)) / 1000;
+                let requests = load_left.min(*time).as_millis() * u128::from(rate);
+                work += (time.as_millis() * HEARTBEATS_PER_SECOND + requests) / 1000;
+                load_left = load_left.saturating_sub(*time);
             }
             Command::Measure(_) => work = WORK_MAX,
             _ => {}

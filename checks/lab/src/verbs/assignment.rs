@@ -24,7 +24,7 @@ use crate::run::files::RunDocument;
 pub struct AssignmentArgs {
     /// Directory for the page and its runs, new or empty
     pub dir: PathBuf,
-    /// Check a finished assignment: repeat its runs, and compare them
+    /// Check a finished assignment: repeat its simulated runs, and compare the results with the files in DIR
     #[arg(long, conflicts_with = "on")]
     pub check: bool,
     /// Systems whose evidence is shown side by side: sim,etcd,hashicorp

@@ -30,8 +30,9 @@ pub struct CleanArgs {
 pub fn clean(args: &CleanArgs, console: &Console) -> Result<u8, Failure> {
     let entries = fs::read_dir("runs").into_iter().flatten().flatten();
     // `latest` is a link.
-    let is_run =
-        |path: &PathBuf| !path.is_symlink() && path.join("verdict.txt").exists() && process(path).is_some();
+    let is_run = |path: &PathBuf| {
+        !path.is_symlink() && (path.join("verdict.txt").exists() || is_drill(path)) && process(path).is_some()
+    };
     let mut runs: Vec<PathBuf> = entries.map(|entry| entry.path()).filter(is_run).collect();
     // The names start with the time.
     runs.sort();
@@ -64,6 +65,11 @@ fn process(run: &Path) -> Option<Pid> {
         |text: &str, digits| text.len() == digits && text.bytes().all(|byte| byte.is_ascii_digit());
     let id = rest.rsplit('-').next()?.parse().ok()?;
     (is_number(date, 8) && is_number(time, 6)).then(|| Pid::from_raw(id)).flatten()
+}
+
+/// Returns whether this is the directory of a drill. It has no verdict, which would reveal too much.
+fn is_drill(run: &Path) -> bool {
+    run.file_name().is_some_and(|name| name.to_string_lossy().contains("-drill"))
 }
 
 /// Returns whether a run has no verdict yet, and its process is still working on it.

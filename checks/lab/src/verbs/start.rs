@@ -140,6 +140,7 @@ impl Start {
         flags.extend(options.flags.iter().cloned());
         let greeting = if scenario.is_some() { where_it_is } else { first_steps };
         let has_scenario = scenario.is_some();
+        let shows_violation = scenario.as_ref().is_some_and(|scenario| !scenario.violations().is_empty());
         let is_recorded = !options.no_record;
         let samples = if options.is_scraped { Samples::Scrapes } else { Samples::All };
         let settings = Settings { command, seed, initial_voters, flags, is_recorded, samples, scenario };
@@ -152,7 +153,7 @@ impl Start {
             let is_good = ended.as_ref().is_ok_and(|ended| ended.exit == exit::OK);
             let is_kept = options.keep_data || !(is_good || options.is_scraped);
             tidy(&dir, is_kept);
-            if !is_kept && !options.is_scraped && size(&dir) > RUN_BYTES_MAX {
+            if !is_kept && !options.is_scraped && !shows_violation && size(&dir) > RUN_BYTES_MAX {
                 // If that fails, the run only takes more space.
                 let _ = delete_recordings(&dir, has_scenario);
             }
@@ -176,7 +177,7 @@ fn delete_recordings(run: &Path, has_scenario: bool) -> io::Result<()> {
     let why = "the run took more than 20 MB, so its recordings were deleted after the check. Its report is index.html. \
                To keep them, start a run with --keep-data";
     fs::write(run.join(DELETED), why)?;
-    for journal in fs::read_dir(run.join(JOURNALS))? {
+    for journal in fs::read_dir(run.join(JOURNALS)).into_iter().flatten() {
         fs::remove_file(journal?.path())?;
     }
     if has_scenario { Ok(()) } else { fs::remove_file(run.join("history.jsonl")) }

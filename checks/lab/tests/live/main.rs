@@ -112,7 +112,7 @@ fn a_large_run_that_passed_keeps_its_report_but_not_its_journals() {
     fs::write(cluster.dir.join("padding"), vec![1; 20_000_000]).expect("a file");
     cluster.run_ok(&["down"]);
     assert!(cluster.child.wait().expect("lab up ends").success());
-    assert!(cluster.dir.join("index.html").exists());
+    assert!(!raftlab_lab::report::story(&cluster.dir).expect("the web lab opens it").events.is_empty());
     assert_eq!(fs::read_dir(cluster.dir.join("journals")).expect("a directory").count(), 0);
 }
 

@@ -44,13 +44,15 @@ pub fn client<S: System>(
     processes: &Processes<S>,
     to: Option<NodeId>,
     in_session: bool,
+    is_write: bool,
 ) -> Result<S::Client, Failure> {
     let endpoints = match to {
         Some(server) => vec![processes.server(server)?.http],
         None => processes.endpoints(),
     };
     // A write without a session cannot be repeated, so giving up early would only make its outcome unknown.
-    let waits = processes.is_foreign() && !(in_session && S::HAS_SESSIONS);
+    let is_final = processes.is_foreign() && is_write && !(in_session && S::HAS_SESSIONS);
+    let waits = is_final || processes.endpoints().len() == 1;
     let attempt_timeout = if waits { REQUEST_TIMEOUT } else { ATTEMPT_TIMEOUT };
     S::client(&endpoints, Options { attempt_timeout, ..options(in_session, 0) })
 }
@@ -61,8 +63,9 @@ pub fn submit<S: System>(processes: &Arc<Processes<S>>, name: &str, request: Req
         Request::Operation { to, .. } => *to,
         Request::Change(_) => None,
     };
+    let is_write = !matches!(request, Request::Operation { action: Action::Get, .. });
     // A request to one server is not repeated: it may have been executed.
-    let mut client = client(processes, to, to.is_none())?;
+    let mut client = client(processes, to, to.is_none(), is_write)?;
     let number = processes.run.workload.begin_request(name, &request, processes.run.now().at_us);
     let processes = Arc::clone(processes);
     tokio::spawn(async move {

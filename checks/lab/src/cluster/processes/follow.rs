@@ -54,7 +54,8 @@ pub async fn read_log<S: System>(
 pub async fn report_end<S: System>(processes: Arc<Processes<S>>, name: NodeId, process: Arc<Incarnation>) {
     let Some(status) = process.ended().await else { return };
     if processes.outside.take_failed_write(name) && !process.is_asked_to_end() {
-        let (run, text) = (&processes.run, format!("{name} stops: a write to its disk failed"));
+        let (run, text) =
+            (&processes.run, format!("{name} stops after a failed write: {}", processes.last_words(name)));
         run.add_crash(run.now(), ("crash", None), name, &text, Some(process.number()));
     } else if !process.is_asked_to_end() && S::ADDS_BEFORE_START && status.success() {
         // Such a system stops a server that was removed.

@@ -25,7 +25,7 @@ pub async fn measure<S: System>(
     window: u64,
     missing: Range<u32>,
 ) -> Result<Sample, Failure> {
-    let (mut writer, value) = (client(processes, None, true)?, ".".repeat(VALUE_BYTES));
+    let (mut writer, value) = (client(processes, None, true, true)?, ".".repeat(VALUE_BYTES));
     for number in missing {
         if let (Outcome::Failed | Outcome::Unknown, reason) =
             writer.operate(&key(number.into()), &Action::Put(value.clone())).await

@@ -210,7 +210,7 @@ pub async fn read<S: System<Client = Client>>(
     name: NodeId,
     key: &str,
 ) -> Option<Option<String>> {
-    let mut client = client(processes, Some(name), false).ok()?;
+    let mut client = client(processes, Some(name), false, false).ok()?;
     client.get(key, Consistency::Stale).await.ok().map(|read| read.value)
 }
 

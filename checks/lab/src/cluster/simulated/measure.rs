@@ -116,7 +116,7 @@ impl Simulated {
         Ok(())
     }
 
-    /// Measures one window.
+    /// Runs the clients for one measurement. `window` is the number of this measurement.
     ///
     /// # Errors
     ///

@@ -1,9 +1,8 @@
 //! A proxy between the servers. Each server advertises an address of the proxy, which forwards to the real one.
 //!
-//! The proxy knows the sender and the receiver of every byte: it finds the process that owns the other end of a
-//! connection in `/proc`. So it needs no knowledge of the protocol, no privileges, and no rules of a firewall. A server
-//! that can choose its own address connects from [`source`], which needs no search. Nor do most of
-//! etcd's requests, which name their sender. The search is slow: on a busy machine, etcd would give up and dial again.
+//! The proxy knows the sender and the receiver of every byte, without privileges or firewall rules. A server that can
+//! choose its own address connects from [`source`], and most of etcd's requests name their sender. For the rest, the proxy
+//! searches `/proc` for the process that owns the connection, which is slow.
 
 use std::fs;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};

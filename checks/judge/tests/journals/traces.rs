@@ -13,7 +13,7 @@ use raftlab_core::{Command, Durable, Input, NodeId, ReadId, Rule, Time, Timer};
 use raftlab_judge::journals::{IncarnationId, Options, When, validate, when};
 use raftlab_model::{Bounds, Event, Fault, Server, Tick, Weakening};
 use raftlab_node::journal::Journal;
-use raftlab_node::replica::{DiskIo, Replica};
+use raftlab_node::replica::{Batch, DiskIo, Replica};
 use raftlab_node::wal::Identity;
 
 use super::world::{findings, scratch};
@@ -26,6 +26,8 @@ struct RecordedReplay {
     clock: Arc<AtomicU64>,
     killed: BTreeSet<IncarnationId>,
     running: BTreeMap<NodeId, (Replica, Journal)>,
+    /// Batch that each server's disk is writing.
+    writing: BTreeMap<NodeId, Batch>,
 }
 
 impl RecordedReplay {
@@ -37,11 +39,12 @@ impl RecordedReplay {
         let (config, observer) = (self.bounds.config(id, Some(self.rule)), Some(Box::new(recorder) as _));
         let (replica, _) = Replica::recover_with_observer(config, disk, DiskIo::Parallel, observer);
         self.running.insert(id, (replica, journal));
+        self.start_write(id);
     }
 
     fn crash(&mut self, id: NodeId, disk: Durable) {
-        let (mut replica, journal) = self.running.remove(&id).unwrap();
-        drop(replica.batch());
+        let (_replica, journal) = self.running.remove(&id).unwrap();
+        self.writing.remove(&id);
         self.killed.insert((id, journal.incarnation()));
         drop(journal);
         self.start(id, disk);
@@ -50,13 +53,22 @@ impl RecordedReplay {
     fn step(&mut self, id: NodeId, input: Input) {
         let now = Time(0);
         drop(self.running.get_mut(&id).unwrap().0.step(now, input));
+        self.start_write(id);
+    }
+
+    /// Starts the next batch as soon as the disk is free. Later writes wait for another sync, as in the model.
+    fn start_write(&mut self, id: NodeId) {
+        if let Some(batch) = self.running.get_mut(&id).unwrap().0.batch() {
+            self.writing.insert(id, batch);
+        }
     }
 
     fn sync(&mut self, id: NodeId) {
         let (replica, _) = self.running.get_mut(&id).unwrap();
-        if let Some(batch) = replica.batch() {
+        if let Some(batch) = self.writing.remove(&id) {
             drop(replica.finish(Time(0), batch.write(|_| Ok::<(), ()>(())).unwrap()));
         }
+        self.start_write(id);
     }
 
     /// Makes an event of the model happen to the recorded server.
@@ -114,6 +126,7 @@ fn record(name: &str, story: &Story, bounds: &Bounds, rule: Rule) -> (PathBuf, O
         clock: Arc::default(),
         killed: BTreeSet::new(),
         running: BTreeMap::new(),
+        writing: BTreeMap::new(),
     };
     for server in story.initial.servers() {
         replay.start(server.raft.id(), Durable::default());

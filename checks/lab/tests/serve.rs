@@ -69,6 +69,16 @@ fn a_running_cluster_breaks_without_a_rule() {
 }
 
 #[test]
+fn a_running_cluster_breaks_without_a_rule_for_client_sessions() {
+    for rule in gallery::all().filter(|rule| rule.bounds().max_resends > 0) {
+        let text =
+            from("up 3\nput x 1 as w1\nwait 1s\n", rule.name).expect("the scenario can be played").text;
+        assert!(text.starts_with(&format!("“{}” is violated after", rule.property)), "{}: {text}", rule.name);
+        assert!(!text.ends_with(" 0 steps"), "{}: the cluster was correct until the search began", rule.name);
+    }
+}
+
+#[test]
 fn a_cluster_without_a_leader_can_be_watched() {
     let scenario = "up 3 --without pre-vote-promises-nothing\nwait 1s\n";
     let session = play(scenario, Purpose::Stage).expect("the scenario can be played");

@@ -87,7 +87,10 @@ impl ServerActor {
     pub fn starting_as(self, server: Server, last: Index) -> ServerActor {
         let known = server.raft.commit().0.max(1)..=last.0 + self.bounds.max_index().0;
         let raft = server.raft.clone().with_config(Arc::clone(&self.config));
-        ServerActor { start: Some(Server { raft, ..server }.into()), known, ..self }
+        let applied = &server.ghosts.applied;
+        let applied = &applied[..applied.partition_point(|entry| entry.id.index <= server.applied)];
+        let machine = self.machine().map(|machine| machine.restored(applied, None));
+        ServerActor { start: Some(Server { raft, machine, ..server }.into()), known, ..self }
     }
 
     /// Returns this server, which now reports endless growth as a violation of [`NO_GROWTH`](property::NO_GROWTH).

@@ -81,12 +81,13 @@ impl StateMachine {
     pub(crate) fn apply(&mut self, entry: &Entry, bug: Option<HostBug>) {
         let at = entry.id.index;
         let command = match &entry.payload {
-            Payload::Command(command) => command,
+            Payload::Command(command) if client(command).is_some() => command,
             Payload::Noop => {
                 self.sessions.open(at);
                 return;
             }
-            Payload::Membership(_) => return,
+            // A search that continues a running cluster ignores the commands of that cluster's clients.
+            Payload::Command(_) | Payload::Membership(_) => return,
         };
         if std::mem::take(&mut self.fails) {
             return;

@@ -124,9 +124,6 @@ pub fn from(scenario: &str, rule: &str) -> Result<SearchResult, Refused> {
             ..new
         })
     };
-    if counterexample.bounds().max_resends > 0 {
-        return in_new_cluster("the checker cannot continue the client sessions of this cluster");
-    }
     let setup = on_stage(scenario, counterexample.setup())?;
     let plan = Plan { timeout: Some(LASTS_MAX), max_memory: Some(BYTES_MAX), ..Plan::default() };
     let began = Instant::now();

@@ -59,7 +59,7 @@ pub enum Samples {
     Status,
     /// Status and metrics, which reports need. The metrics take most of the time of a simulation.
     All,
-    /// What production has instead: pages of metrics and logs as files, while clients work. Only for real servers.
+    /// Metrics pages and logs, saved as files while clients work, as monitoring does in production. Real servers only.
     Scrapes,
 }
 

@@ -117,9 +117,10 @@ fn slow(own: &Series, heartbeat_us: u64, election_us: u64) -> Vec<(Span, u64)> {
             continue;
         };
         let continues = std::mem::take(&mut fast) < RECOVERED && outliers.is_some();
-        // A pause stretches the fsync that it interrupts. A slow disk shows in other fsyncs, too.
+        // A pause stretches the fsync that it interrupts. A slow disk shows in other fsyncs, too. Without a count of
+        // slow fsyncs, assume the pause.
         let wakes = |silence: &Silence| (one.at_us..=next.at_us).contains(&silence.span.until_us);
-        if outliers <= Some(1) && own.silences.iter().any(wakes) {
+        if outliers.is_none_or(|slow| slow <= 1) && own.silences.iter().any(wakes) {
             continue;
         }
         // An fsync that returned now started earlier.

@@ -25,7 +25,7 @@ pub struct RunOptions {
     /// Whether the run is one of several, so that `runs/latest` does not point to it.
     #[arg(skip)]
     pub is_part: bool,
-    /// Whether the servers are watched as in production: see [`Samples::Scrapes`](crate::cluster::recording::Samples).
+    /// Whether to save the servers' metrics pages and logs: see [`Samples::Scrapes`](crate::cluster::recording::Samples).
     #[arg(skip)]
     pub is_scraped: bool,
     /// Directory for the files, new or empty [default: runs/TIME-NAME-ID]
@@ -140,7 +140,7 @@ pub struct DrillArgs {
     /// Reveal the cause
     #[arg(long, requires = "number")]
     pub answer: bool,
-    /// Where the servers run; etcd and hashicorp have their own list of incidents
+    /// System to run on; etcd and hashicorp have their own list of incidents
     #[arg(long, value_enum, default_value_t, value_name = "WHERE")]
     pub on: On,
     /// With --on etcd: the program [default: etcd on PATH]

@@ -96,8 +96,8 @@ pub fn drill(args: &DrillArgs, common: &Common, console: &Console) -> Result<u8,
     let dir = start::directory(args.dir.as_deref().or(common.out.as_deref()), "drill")?;
     let seed = begin(drill, &dir, common)?;
     console.print(&fit(&format!("page    {}\n", drill.page)));
-    let files = "samples.jsonl what /status and /metrics said, every 200 ms · events.jsonl, n*.log what servers said · \
-                 load.jsonl how clients fared, by the second · metrics.prom the last scrape";
+    let files = "samples.jsonl: status and metrics, every 200 ms · events.jsonl, n*.log: server logs · \
+                 load.jsonl: client results, per second · metrics.prom: the last scrape";
     console.print(&format!("have    {}\n        {}\n", dir.display(), wrap_list(files, 8)));
     if args.answer {
         let about = wrap_paragraphs(&library::find(drill.scenario)?.about, 8);

@@ -139,7 +139,6 @@ impl Start {
         let rerun = format!("{command} --seed {seed}");
         flags.extend(options.flags.iter().cloned());
         let greeting = if scenario.is_some() { where_it_is } else { first_steps };
-        let has_scenario = scenario.is_some();
         let shows_violation = scenario.as_ref().is_some_and(|scenario| !scenario.violations().is_empty());
         let is_recorded = !options.no_record;
         let samples = if options.is_scraped { Samples::Scrapes } else { Samples::All };
@@ -155,7 +154,7 @@ impl Start {
             tidy(&dir, is_kept);
             if !is_kept && !options.is_scraped && !shows_violation && size(&dir) > RUN_BYTES_MAX {
                 // If that fails, the run only takes more space.
-                let _ = delete_recordings(&dir, has_scenario);
+                let _ = delete_recordings(&dir);
             }
         }
         Ok((ended?, rerun))
@@ -172,15 +171,20 @@ fn compress_journals(dir: &Path) {
     }
 }
 
-/// Deletes the journals and the history of a run that was checked. The history of a scenario stays: `lab compare` reads it.
-fn delete_recordings(run: &Path, has_scenario: bool) -> io::Result<()> {
+/// Deletes the journals of a run that was checked. While it is still too large, also deletes its other long recordings.
+fn delete_recordings(run: &Path) -> io::Result<()> {
     let why = "the run took more than 20 MB, so its recordings were deleted after the check. Its report is index.html. \
                To keep them, start a run with --keep-data";
     fs::write(run.join(DELETED), why)?;
     for journal in fs::read_dir(run.join(JOURNALS)).into_iter().flatten() {
         fs::remove_file(journal?.path())?;
     }
-    if has_scenario { Ok(()) } else { fs::remove_file(run.join("history.jsonl")) }
+    for name in ["history.jsonl", "samples.jsonl", "trace.jsonl"] {
+        if size(run) > RUN_BYTES_MAX {
+            fs::remove_file(run.join(name))?;
+        }
+    }
+    Ok(())
 }
 
 /// Deletes the data directories of the servers, or frees the space that their logs have only reserved.

@@ -59,6 +59,17 @@ fn etcd_stops_after_a_failed_write() {
 }
 
 #[test]
+fn a_drill_on_etcd_leaves_enough_files_for_a_diagnosis() {
+    if can_run() {
+        let home = fresh_dir("etcd-drill");
+        let drill = run_lab(&home, &["drill", "7", "--on", "etcd", "--seed", "1", "--dir", "incident"]);
+        assert!(drill.status.success(), "{}", all_output(&drill));
+        let diagnosis = all_output(&run_lab(&home, &["diagnose", "incident", "-w", "simple"]));
+        assert!(diagnosis.contains("other-cluster"), "{diagnosis}");
+    }
+}
+
+#[test]
 fn etcd_ends_when_its_supervisor_is_killed() {
     if !can_run() {
         return;

@@ -114,6 +114,7 @@ fn a_large_run_that_passed_keeps_its_report_but_not_its_journals() {
     assert!(cluster.child.wait().expect("lab up ends").success());
     assert!(!raftlab_lab::report::story(&cluster.dir).expect("the web lab opens it").events.is_empty());
     assert_eq!(fs::read_dir(cluster.dir.join("journals")).expect("a directory").count(), 0);
+    assert!(!cluster.dir.join("samples.jsonl").exists());
 }
 
 #[test]

@@ -13,7 +13,7 @@ use serde_json::Value;
 /// Server flags with short timeouts, for short tests.
 pub const FAST: [&str; 5] = ["--", "--heartbeat-interval", "40ms", "--election-timeout", "400ms"];
 
-/// Time after which a command counts as stuck. It may have to build a program first.
+/// Timeout for a command. It is long, because a command may have to build a program first.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// A running `lab up`, the supervisor of a cluster.

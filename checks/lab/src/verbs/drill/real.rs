@@ -37,9 +37,7 @@ pub fn drill(args: &DrillArgs, common: &Common, console: &Console) -> Result<u8,
     console.print(&fit(&format!("page    {page}\n")));
     capture(script, args, &dir, &Common { seed: Some(seed), out: None, quiet: true, ..common.clone() })?;
     let dir = dir.display();
-    console.print(&format!(
-        "have    {dir}\n        n*.prom /metrics, once a second · n*.log what servers said\n"
-    ));
+    console.print(&format!("have    {dir}\n        n*.prom: metrics, once a second · n*.log: server logs\n"));
     console.print(&if args.answer {
         format!("cause   {cause}\nwas     {dir}/{ANSWER}/transcript.txt\n")
     } else {
@@ -51,7 +49,7 @@ pub fn drill(args: &DrillArgs, common: &Common, console: &Console) -> Result<u8,
 /// Subdirectory for the run itself. `lab diagnose` does not read it.
 const ANSWER: &str = "answer";
 
-/// Runs a script, and moves the files that production has to `dir`.
+/// Runs a script, and moves the servers' metrics pages and logs to `dir`.
 fn capture(script: &str, args: &DrillArgs, dir: &Path, common: &Common) -> Result<(), Failure> {
     let (answer, failed) = (dir.join(ANSWER), |error| Failure::at(dir, &error));
     let file = dir.join("drill.scenario");

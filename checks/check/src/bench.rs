@@ -33,9 +33,9 @@ pub struct Subject {
     pub description: &'static str,
     /// Explores the model with stateright. Returns `None` if that engine cannot count all states.
     stateright: ByStateright,
-    /// Explores the model with the explorer, using everything it can know about the model.
+    /// Explores the model with the explorer, which is told what part of the state each property reads.
     told: ByExplorer,
-    /// Explores the plain stateright model with the explorer. `None` if this is not measured.
+    /// Like `told`, but without hints about what the properties read. `None` if this is not measured.
     plain: Option<ByExplorer>,
     has_symmetry: bool,
 }
@@ -121,7 +121,7 @@ pub enum BenchError {
     #[error("{0}: {1}")]
     Search(&'static str, SearchError),
     /// Two engines, or two runs of the same engine, counted different states.
-    #[error("{model}: {way} counts {found}, but stateright's breadth-first search {expected}")]
+    #[error("{model}: {way} counts {found}, but stateright's breadth-first search counts {expected}")]
     Counts {
         /// Name of the model.
         model: &'static str,

@@ -17,7 +17,7 @@
 
 use raftlab_model::{Bounds, Property, Witness};
 
-/// One subject, explored in several worlds.
+/// One subject, such as elections, explored in several worlds (small clusters with bounds).
 #[derive(Debug)]
 pub struct Check {
     /// Name on the command line.
@@ -26,16 +26,15 @@ pub struct Check {
     pub explores: &'static str,
     /// Reason to check it: what could go wrong.
     pub why: &'static str,
-    /// Worlds that take seconds each.
+    /// Worlds (small clusters with bounds) that take seconds each to explore.
     pub quick: &'static [Scope],
-    /// Worlds that take a minute or more each.
+    /// Larger worlds, which take a minute or more each to explore.
     pub deep: &'static [Scope],
-    /// World for random walks, if it is too large to explore completely. Without one, random walks use the last deep
-    /// world.
+    /// Cluster for `check random` that is too large to explore completely. If `None`, the last of `deep` is used.
     pub walked: Option<Scope>,
 }
 
-/// One world: its bounds, and what a search of it must show.
+/// One world: the bounds of a small cluster, and what a search of its states must show.
 #[derive(Clone, Copy, Debug)]
 pub struct Scope {
     /// Bounds, written as in reports and traces.
@@ -562,7 +561,7 @@ impl Scope {
         self.bounds.parse().expect("bounds in the catalogue are valid")
     }
 
-    /// Looks up the witnesses.
+    /// Looks up the witnesses by name: the situations that the search must reach.
     ///
     /// # Panics
     ///

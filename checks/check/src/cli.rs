@@ -19,7 +19,7 @@ use crate::failure::Failure;
 
 /// Explores every reachable state of small Raft clusters, and prints the shortest execution that violates a property.
 ///
-/// Without a command, runs all checks in their quick worlds. This takes about two minutes on two cores.
+/// Without a command, runs all checks with small bounds. This takes about two minutes on two cores.
 #[derive(Debug, Parser)]
 #[command(name = "check", version, after_help = EXAMPLES, max_term_width = 100)]
 pub struct Cli {
@@ -109,7 +109,7 @@ pub enum Command {
     Run(RunArgs),
     /// Disable a rule of Raft and print the shortest execution that breaks it
     Weaken(WeakenArgs),
-    /// Take random walks through a world that is too large to explore completely
+    /// Test random executions of a cluster that is too large to explore completely
     Random(RandomArgs),
     /// Replay a recorded counterexample and draw it
     Replay(ReplayArgs),
@@ -192,7 +192,7 @@ pub struct BoundsArgs {
     /// Faults of the network
     #[arg(long, value_enum, value_name = "KIND")]
     pub network: Option<NetworkArg>,
-    /// Explore without the reductions that rely on a correct server; a removed server can then return
+    /// Skip no steps that a correct server would make redundant (many more states); also lets removed servers rejoin
     #[arg(long)]
     pub unreduced: bool,
     /// Optional features of Raft.
@@ -243,10 +243,10 @@ pub enum NetworkArg {
 pub struct RunArgs {
     /// Name of a check, or `all`
     pub check: String,
-    /// Size of the worlds
+    /// Size of the clusters and bounds to explore
     #[arg(long, value_enum, default_value_t)]
     pub tier: Tier,
-    /// Explore only this world of the check, counted from 1
+    /// Explore only this one of the check's worlds (clusters with bounds), counted from 1
     #[arg(long, value_name = "N")]
     pub world: Option<usize>,
     /// Bounds.
@@ -262,10 +262,10 @@ pub struct RunArgs {
 pub struct WeakenArgs {
     /// Name of a rule or of a known bug, or `all`
     pub rule: String,
-    /// Write the trace into the gallery, and update the gallery's index
+    /// Save the counterexample in the --gallery directory, and update the README.md there
     #[arg(long)]
     pub write: bool,
-    /// Directory of the gallery
+    /// Directory of the saved counterexamples, one for each rule
     #[arg(long, value_name = "DIR", default_value = "counterexamples")]
     pub gallery: PathBuf,
     /// Search options. Each world is searched by one thread.
@@ -281,7 +281,7 @@ pub struct RandomArgs {
     /// Disable this rule, and use the small cluster in which that causes a violation
     #[arg(long, value_name = "RULE")]
     pub without: Option<String>,
-    /// Number of walks, including those of other parts (see --shard)
+    /// Number of random walks; with --shard, the total of all machines
     #[arg(long, value_name = "N", default_value_t = 2_000)]
     pub runs: u64,
     /// Maximum number of steps in one walk

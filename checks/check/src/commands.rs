@@ -57,7 +57,7 @@ fn check(name: &str) -> Result<&'static Check, Failure> {
         .ok_or_else(|| Failure::usage(nearest::unknown("check", name, CHECKS.iter().map(|check| check.name))))
 }
 
-/// Returns the gallery's entry with this name of a rule or known bug.
+/// Returns the counterexample for the rule or known bug called `name`.
 fn rule(name: &str) -> Result<&'static Counterexample, Failure> {
     gallery::named(name).ok_or_else(|| {
         let names: Vec<_> =

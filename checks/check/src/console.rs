@@ -298,7 +298,7 @@ fn wrap(text: &str, separator: &str, end: &str, first_column: usize) -> String {
     wrapped
 }
 
-/// Returns the number of characters that are visible. Colors are not.
+/// Returns the number of visible characters, not counting ANSI color codes.
 fn length(text: &str) -> usize {
     let mut parts = text.split('\u{1b}');
     let first = parts.next().map_or(0, |part| part.chars().count());

@@ -46,7 +46,7 @@ pub struct Counterexample {
     pub bounds: &'static str,
     /// Reports of the bug in real systems: name and address.
     pub seen_in: &'static [(&'static str, &'static str)],
-    /// Effort of another published checker to find the bug; empty if unknown.
+    /// States and time that another model checker needed to find this bug, as published; empty if unknown.
     pub published: &'static str,
 }
 
@@ -65,7 +65,7 @@ pub fn all() -> impl Iterator<Item = &'static Counterexample> {
     groups.into_iter().flatten()
 }
 
-/// Returns the entry with this name of a rule or bug.
+/// Returns the counterexample for the rule or known bug called `name`.
 pub fn named(name: &str) -> Option<&'static Counterexample> {
     all()
         .find(|counterexample| counterexample.name == name)

@@ -13,7 +13,7 @@ pub struct Part {
     pub text: Vec<String>,
     /// Lines of evidence.
     pub evidence: Vec<String>,
-    /// Evidence of several systems, which is shown side by side instead.
+    /// Evidence of several systems, such as etcd and the simulator, shown side by side in place of `evidence`.
     pub systems: Vec<Evidence>,
     /// True if the evidence is a table or a drawing. Its lines are then not wrapped.
     pub has_columns: bool,
@@ -115,7 +115,7 @@ fn section(part: &Part) -> String {
     format!("<section>\n<h2>{verdict}{title}</h2>\n{text}{evidence}{table}{picture}{links}</section>\n")
 }
 
-/// Draws the lines of evidence. They are folded if the verdict says enough.
+/// Returns the lines of evidence as HTML, collapsed if the verdict is VERIFIED.
 fn evidence(Part { evidence, has_columns, verdict, .. }: &Part) -> String {
     if evidence.is_empty() {
         return String::new();

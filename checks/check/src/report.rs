@@ -69,7 +69,7 @@ pub struct CheckReport {
     /// Amount of data moved to disk, if `--spill` was given.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub spilled: Option<SpilledReport>,
-    /// Division of the search, if several processes took part.
+    /// Statistics on how the work was divided, if several processes shared the search.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub processes: Option<ProcessesReport>,
     /// Results for all properties and witnesses.
@@ -88,7 +88,7 @@ pub struct CheckReport {
     pub rerun: String,
 }
 
-/// Result for one property or witness.
+/// Result for one property, or for one witness: a situation that the search must reach.
 #[derive(Debug, Serialize)]
 pub struct PropertyReport {
     /// Name.

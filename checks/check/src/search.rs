@@ -116,7 +116,7 @@ pub struct Outcome {
     pub violation: Option<Violation>,
     /// Properties that were tested.
     pub judged: Vec<&'static Property>,
-    /// All witnesses, with the depth at which each was first reached, or `None` if it was not.
+    /// Situations that the search must reach, each with the depth at which it first did, or `None`.
     pub witnesses: Vec<(&'static str, Option<u32>)>,
     /// Results for all kinds of action that the bounds allow.
     pub coverage: Vec<Coverage>,
@@ -128,7 +128,7 @@ pub struct Outcome {
     pub missed_states_expected: f64,
     /// Amount of data moved to disk, if a directory was given.
     pub spilled: Option<Spilled>,
-    /// Division of the search, if several processes took part.
+    /// Statistics on how the work was divided, if several processes shared the search.
     pub distribution: Option<Distribution>,
 }
 
@@ -280,7 +280,7 @@ impl Outcome {
         format!("{} states{full}", grouped(states))
     }
 
-    /// Returns the witnesses that were not reached.
+    /// Returns the names of the situations that the search had to reach, but did not.
     pub fn missing_witnesses(&self) -> impl Iterator<Item = &'static str> {
         self.witnesses.iter().filter(|(_, depth)| depth.is_none()).map(|(name, _)| *name)
     }

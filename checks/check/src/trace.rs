@@ -22,7 +22,7 @@ pub const FORMAT: u32 = 1;
 pub struct Trace {
     /// Summary in one sentence.
     pub title: String,
-    /// Facts about the trace, in order: key and value. A key can occur several times.
+    /// Header lines as key and value, such as the rule and the bounds, in order. A key can occur several times.
     pub facts: Vec<(String, String)>,
     /// Steps in order.
     pub steps: Vec<Recorded>,
@@ -58,7 +58,7 @@ impl TraceError {
 }
 
 impl Trace {
-    /// Returns the value of the first fact with this key.
+    /// Returns the value of the first header line with this key.
     pub fn fact(&self, key: &str) -> Option<&str> {
         self.facts.iter().find(|(known, _)| known == key).map(|(_, value)| value.as_str())
     }
@@ -285,13 +285,13 @@ fn take(model: &RaftModel, story: &mut Story, step: &Recorded) -> Result<(), Tra
         let line = step.line + 1 + at;
         let reason = match output.get(at) {
             Some(now) => format!("the output is now `{now}`"),
-            None => "this line is no longer part of the output".to_string(),
+            None => "the replay does not produce this recorded line".to_string(),
         };
         Err(TraceError::new(line, reason))
     })
 }
 
-/// The searches behind a counterexample.
+/// Results of the two searches for one rule: with the rule disabled, and with it enabled.
 #[derive(Clone, Copy, Debug)]
 pub struct Finding<'a> {
     /// Result of the search with the rule disabled.
@@ -305,15 +305,15 @@ fn figures(outcome: &Outcome) -> String {
     format!("{} · {:.2} s", outcome.counted(), outcome.progress.elapsed.as_secs_f64())
 }
 
-/// Returns the first property that the execution violates, and the number of that step. `None` if it is the property
-/// that the gallery's entry names.
+/// Returns the first safety property that `story` violates, and the number of that step. Returns `None` if there is
+/// none, or if it is the expected one, `counterexample.property`.
 pub fn first_violated(counterexample: &Counterexample, story: &Story) -> Option<(&'static str, usize)> {
-    // Only a model without a focus tests all properties. The steps are the same.
+    // `focus` limits a model to one property. Replay the same steps without it, to test all properties.
     let model = RaftModel::new(Setup { focus: None, ..counterexample.setup() });
     let mut watched = Story::at(&model, model.initial());
     for (at, step) in story.steps.iter().enumerate() {
         watched.push(&model, step.action.clone())?;
-        // Liveness is tested only in entries about liveness.
+        // Skip liveness properties: only counterexamples about liveness test them.
         let mut judged = model.setup().judged().filter(|property| !property.is_liveness());
         let broken = judged.find(|property| property.holds(&watched.last().servers()).is_err());
         if let Some(property) = broken {
@@ -334,7 +334,7 @@ fn parse_facts<'a>(
                 Some((key, format)) if key == "format" => Err(TraceError::new(
                     2,
                     format!(
-                        "format {format} belongs to another version of this program, which reads format {FORMAT}"
+                        "format {format} belongs to another version of this program; this one reads format {FORMAT}"
                     ),
                 )),
                 _ => Err(TraceError::new(2, format!("the second line must be `format    {FORMAT}`"))),

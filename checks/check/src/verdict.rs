@@ -15,9 +15,9 @@ pub enum Verdict {
     Incomplete,
     /// A property is violated, and there is a counterexample.
     Violated,
-    /// A scenario expected something else. Raft may be right.
+    /// An `expect` line of a scenario failed. This need not be a bug in Raft.
     Unexpected,
-    /// No property is violated, but the search missed a witness or a kind of action. It proves less than it should.
+    /// No violation, but a required situation or kind of action never occurred, so the search proves too little.
     Vacuous,
     /// The search itself failed.
     Error,

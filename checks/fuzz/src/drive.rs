@@ -1,4 +1,4 @@
-//! Runs a fuzz target, on cases generated from their numbers.
+//! Runs a fuzz target on random inputs. The number of each case is the seed of its input.
 
 use std::collections::BTreeMap;
 use std::panic::{self, AssertUnwindSafe};
@@ -74,7 +74,7 @@ pub fn run(name: &str, cases: Cases, expected: &[(&str, u64)], target: impl Fn(&
     for (what, count) in &reached.0 {
         println!("  {count:>12} {what}");
     }
-    // The shares are random if there are only a few cases.
+    // With fewer than 1,000 cases, a situation can be too rare by chance, so the minimums are not checked.
     for (what, of_thousand) in expected.iter().filter(|_| cases.count >= 1000) {
         let count = reached.count(what);
         let is_enough = count * 1000 >= cases.count * of_thousand;

@@ -1,7 +1,7 @@
 //! The requests of a run's clients and the responses they got: `history.jsonl`, the input of [`linearizable`].
 //!
 //! The first line names the format, each further line is an operation, and the last line holds the number of
-//! operations. Without it, a truncated file would look like a short one.
+//! operations. Without that last line, a truncated file would look like a short one.
 //!
 //! ```text
 //! {"schema":"raftlab-history/1","seed":7}
@@ -61,7 +61,7 @@ pub struct Operation {
     /// Time at which the client stopped waiting, in microseconds on the same clock as `start_us`. `None` if the outcome
     /// is known. The request may still take effect later.
     pub gave_up_us: Option<u64>,
-    /// Reason why it failed, or why its outcome is unknown, if the client knows it.
+    /// Reason why the operation failed, or why its outcome is unknown, if the client knows it.
     pub reason: Option<String>,
 }
 
@@ -106,7 +106,7 @@ pub struct History {
     operations: Vec<Operation>,
 }
 
-/// Facts about the run in the first line, by name, such as the seed.
+/// Metadata of a run, such as its seed, by field name. Stored in the first line of a history file.
 pub type About = BTreeMap<String, serde_json::Value>;
 
 impl History {
@@ -171,7 +171,7 @@ impl Operation {
                 Err("a completed operation needs an `end_us`, the time of its response".into())
             }
             Some(end) if end < self.start_us => {
-                Err(format!("it ends at {end} µs, before its start at {} µs", self.start_us))
+                Err(format!("the operation ends at {end} µs, before its start at {} µs", self.start_us))
             }
             _ => Ok(()),
         }

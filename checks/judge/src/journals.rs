@@ -64,7 +64,7 @@ use self::run::{Run, Stop};
 /// Facts about a run that its journals do not contain.
 #[derive(Clone, Debug, Default)]
 pub struct Options {
-    /// Incarnations that were killed: their journals have no end record.
+    /// Server processes that were killed: their journals have no end record.
     pub killed: BTreeSet<IncarnationId>,
     /// True if servers were deliberately restarted with other initial voters. If so, this is not an error: the run
     /// shows its consequences.
@@ -72,17 +72,17 @@ pub struct Options {
     /// True if hosts have deliberate bugs. If so, disks and messages are not compared with the journals: the run shows
     /// the consequences of the bugs.
     pub has_host_bugs: bool,
-    /// A rule to disable in the replay, because it was disabled in the recorded processes.
+    /// A Raft rule that the servers ran without. The replay must disable it too, to get the same outputs.
     pub without: Option<Rule>,
     /// Times of the faults in microseconds, on the clock of the run. The report has the commits before and after each.
     pub faults: BTreeSet<u64>,
-    /// Time from which every step is an event for the viewer, on the same clock. Before it, only key steps are. By
-    /// default, the length of the run decides.
+    /// Time in microseconds from which the viewer shows every step. Before it, the viewer shows only key steps, such as
+    /// elections. With `None`, it shows every step of a short run, and the key steps of a long one.
     pub all_events_from: Option<u64>,
 }
 
 impl Options {
-    /// Returns the options for servers that ran without a rule of the core or of its host.
+    /// Returns the options for a run whose servers had a deliberate defect: a disabled Raft rule, or a host bug.
     pub fn weakened(weakening: Option<Weakening>) -> Options {
         match weakening {
             Some(Weakening::Rule(rule)) => Options { without: Some(rule), ..Options::default() },

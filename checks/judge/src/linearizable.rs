@@ -68,7 +68,7 @@ use self::register::Op;
 use self::search::{Budget, Decision, decide};
 use crate::history::{History, Operation};
 
-/// Limits for one judgement.
+/// Time and memory limits for checking one history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
     /// Time for all keys together. Finding the evidence for a violation takes extra time, with its own limit.
@@ -90,7 +90,7 @@ pub enum Verdict {
         /// Operations that contradict each other.
         evidence: Evidence,
     },
-    /// A limit was reached for this key, the first such one. No key is known to be violated.
+    /// No violation was found, but the search reached its time or memory limit. Names the first undecided key.
     Undecided {
         /// The key.
         key: String,

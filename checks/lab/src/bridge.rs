@@ -29,8 +29,8 @@
 //!
 //! # Limits
 //!
-//! Timers fire only when the trace says so. The one exception is a lease promise, which ends when the server's clock
-//! says so.
+//! Timers fire only when the trace says so. The one exception is a lease promise (a follower's promise not to elect
+//! another leader for a while), which ends when the server's clock says so.
 
 mod events;
 pub(crate) mod lies;
@@ -56,7 +56,7 @@ pub const GALLERY: &str = "counterexamples";
 pub struct BridgedTrace {
     /// Rule that the trace disables.
     pub rule: String,
-    /// Kind of weakening: `rule` for a rule of the core, `host` for a host bug.
+    /// Way in which the rule is disabled: `rule` in the core, or `host` by a bug in the program around the core.
     pub way: String,
     /// Property that the trace violates.
     pub property: String,
@@ -140,7 +140,7 @@ fn first_difference(off: &Replay, on: &Replay) -> Option<StepReason> {
     let did_not = || other.and_then(|off| off.did.iter().find(|line| !step.did.contains(line)));
     let why = reason.or_else(did).cloned();
     let why = why.or_else(|| did_not().map(|line| format!("only with the rule disabled: {line}")));
-    // The same things happened, but not equally often.
+    // If `why` is `None`, both replays had the same effects in this step, but not equally often.
     Some(StepReason { step: first + 1, why: why.unwrap_or_else(|| step.did.join("; ")) })
 }
 

@@ -228,7 +228,7 @@ impl Cluster {
 
     /// Stops a server, and records if it had to be killed. Returns whether it stopped in an orderly way.
     async fn end(&self, name: NodeId) -> bool {
-        // The metrics end with the process.
+        // Read the metrics a last time: they are lost when the process ends.
         self.backend.read_metrics(name).await;
         let is_orderly = self.backend.stop(name).await;
         if !is_orderly {

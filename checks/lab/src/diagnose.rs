@@ -135,7 +135,7 @@ impl Diagnosis {
         for url in &sources.prometheus {
             prometheus::query(url, &mut input)?;
         }
-        // After the servers were watched: their logs may have grown.
+        // Read files only after scraping the servers, because their logs may have grown meanwhile.
         let logs = files::read(&sources.files, &mut input)?;
         identify::complete(&mut input, logs);
         Ok(Diagnosis::of(&input))
@@ -152,13 +152,13 @@ impl Diagnosis {
         let is_named = causes.iter().any(|own| own.argument.score() >= NAMED);
         let unseen = facts.unseen();
         let outcome = match (harm.is_empty(), is_named) {
-            // Logs alone do not show that all is well, nor does a follower.
+            // Logs alone, or only a follower's metrics, cannot show that the cluster is healthy.
             (true, _) if unseen.is_some() => Outcome::Undecided,
             (true, _) => Outcome::Healthy,
             (false, true) => Outcome::Named,
             (false, false) => Outcome::Undecided,
         };
-        // A recorded run on etcd needs etcd's commands.
+        // If a recorded run was on etcd, the advice must use etcd's commands.
         let is_etcd = input.samples.iter().any(|sample| sample.slow_fsyncs.is_some());
         Diagnosis {
             system: if is_etcd { System::Etcd } else { input.system },

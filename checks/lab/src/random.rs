@@ -48,11 +48,11 @@ pub struct RandomArgs {
     /// Run only the i-th of n parts of the seeds
     #[arg(long, value_name = "I/N", value_parser = shard)]
     pub shard: Option<(u64, u64)>,
-    /// Print a failing run with all of its faults, not only with those that it needs
+    /// Do not shrink a failing run: print all of its faults, even those that the failure does not depend on
     #[arg(long)]
     pub no_shrink: bool,
-    /// Disable this rule in all cores, or give all hosts this bug, and count the seeds until a violation is found; `all` for
-    /// each in turn
+    /// Disable this rule of Raft (or inject this bug) in all servers, and count the seeds until a violation is found;
+    /// `all` tries each in turn
     #[arg(long, value_name = "RULE", num_args = 1..)]
     pub without: Option<Vec<String>>,
 }
@@ -99,7 +99,7 @@ pub fn random(args: &RandomArgs, common: &Common, console: &Console) -> Result<u
         if failed.is_some() {
             break;
         }
-        // The result follows the last part.
+        // Print no progress after the last chunk of seeds: the final result comes next.
         if !common.quiet && tally.runs < seeds.len() as u64 {
             console.note(tally.line(began).trim_end());
         }

@@ -120,7 +120,7 @@ pub struct Linearizability {
 ///
 /// If `dir` is not a directory, or has no readable `faults.jsonl`.
 pub fn story(dir: &Path) -> Result<Stream, Failure> {
-    // The page of a large run is all that is left of its journals.
+    // If the journals of a large run were deleted, read the events back from its `index.html`.
     let in_page = || {
         let page = std::fs::read_to_string(dir.join("index.html")).ok()?;
         serde_json::from_str(page.split_once("id=\"data\">")?.1.split_once("</script>")?.0).ok()

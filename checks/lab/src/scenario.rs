@@ -154,7 +154,7 @@ pub enum Member {
     Grow(u64),
     /// Transfers leadership to a server.
     MoveLeader(Target),
-    /// Proposes a server that is not running, and continues without waiting. A second change can be proposed meanwhile.
+    /// Proposes to add a server that is not running, without waiting. A second change can be proposed meanwhile.
     ProposeAdd {
         /// Server.
         server: NodeId,
@@ -210,7 +210,7 @@ pub enum Expected {
     /// A server has installed a snapshot from a leader.
     Installed(NodeId),
     /// The same server stays leader in the same term until the timeout, and no server is in a higher term.
-    Steady,
+    SameLeader,
     /// The leader changes at least this many times.
     LeaderChanges(u64),
     /// Two servers are leaders at the same time, and each hears a majority of the voters that it knows.

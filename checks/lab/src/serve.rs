@@ -90,7 +90,7 @@ struct Play {
     /// Number of events that the page has already.
     #[serde(default)]
     known: usize,
-    /// [`Played::detail`] of these events.
+    /// Value of [`Played::detail`] that came with the `known` events. If it is outdated, all events are sent again.
     #[serde(default)]
     detail: u64,
 }
@@ -100,7 +100,7 @@ struct Played {
     stream: Stream,
     /// Number of events that are left out, because the page has them.
     events_from: usize,
-    /// Time from which every step is an event. If it changes, the events on the page are no longer valid.
+    /// Time from which the events include every step, even heartbeats. If it changes, the page needs all events again.
     detail: u64,
     lines: Vec<PlayedStep>,
     operations: Vec<Operation>,
@@ -218,7 +218,7 @@ async fn compute<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Refused> + Send + 'static,
 ) -> Result<T, Refused> {
     let slot = slots.acquire_owned().await;
-    // The work goes on if the browser gives up, so it keeps the slot.
+    // The thread holds the semaphore permit, because it keeps working even if the browser cancels the request.
     let done = tokio::task::spawn_blocking(move || (work(), slot).0).await;
     done.unwrap_or_else(|error| Err(Refused { error: error.to_string(), line: None }))
 }
@@ -229,7 +229,7 @@ async fn play(State(slots): State<Slots>, Json(request): Json<Play>) -> Result<R
             session::play(&request.scenario, Purpose::Stage)?;
         let events_from = if detail == request.detail { request.known.min(stream.events.len()) } else { 0 };
         stream.events.drain(..events_from);
-        // Unlike `Json`, this shares the viewer's serializer, which is optimized in every build.
+        // Serialize here, not with `Json`: this reuses the viewer's code, which is optimized even in debug builds.
         let json = serde_json::to_string(&Played { stream, events_from, detail, lines, operations, end });
         Ok(text("application/json", json.map_err(|error| Failure::internal(error.to_string()))?))
     };

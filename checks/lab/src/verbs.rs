@@ -103,7 +103,7 @@ pub enum Verb {
     Random(RandomArgs),
     /// List the built-in scenarios
     List,
-    /// Replay the journals of a run, and check the properties of Raft
+    /// Replay the servers' recorded inputs (journals) of a run, and check the properties of Raft
     Validate(ValidateArgs),
     /// Find the cause of an incident from metrics and logs, with the evidence for and against it
     Diagnose(DiagnoseArgs),

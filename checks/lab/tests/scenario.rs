@@ -88,7 +88,7 @@ const CANONICAL: &[&str] = &[
     "expect x = nothing on n1 within 2s",
     "expect n1 truncated within 5s",
     "expect n1 installed within 5s",
-    "expect steady for 5s",
+    "expect same leader for 5s",
     "expect 2 leader changes within 20s",
     "expect two leaders at once within 5s",
     "violates linearizability",
@@ -137,7 +137,7 @@ fn spaces_flags_and_comments_are_flexible() {
         ("expect progress within 3s", "expect a request succeeds within 3s"),
         ("expect 2 leaders within 6s", "expect 1 leader change within 6s"),
         ("expect two at once within 6s", "expect two leaders at once within 6s"),
-        ("expect steady within 3s", "expect steady for 3s"),
+        ("expect steady within 3s", "expect same leader for 3s"),
     ];
     for (written, canonical) in same {
         assert_eq!(parse(written).to_string(), canonical, "{written}");
@@ -163,7 +163,7 @@ const MISTAKES: &[(&str, &str)] = &[
     ("kill leadr", "2:6: `leadr` is not a server; did you mean `leader`?"),
     ("kill 1", "2:6: `1` is not a server name: use n1, n2, and so on; `leader` and `follower` stand for"),
     ("kill n7", "2:1: `n7` is not a server of this cluster; did you mean `n1`, `n2`, `n3`?"),
-    ("kill n1 n2", "2:9: `n2` is more than belongs here: `kill SERVER`"),
+    ("kill n1 n2", "2:9: `n2` is an unexpected argument: `kill SERVER`"),
     ("try wait 3s", "2:5: `wait` is not a fault"),
     ("try", "2:4: the line needs a fault here"),
     ("propose kill n1", "2:9: `kill` is not a change to propose"),
@@ -180,25 +180,25 @@ const MISTAKES: &[(&str, &str)] = &[
     ("partition n1 | n1,n2", "2:14: n1 is on both sides"),
     ("partition n1,x2 | n3", "2:14: `x2` is not a server name"),
     ("partition n1 | n2 one-wya", "2:19: `one-wya` is not a server name"),
-    ("link n1 n2", "2:11: the line needs something that is wrong with the link here: `link n1 n2"),
-    ("link n1 n2 drop 0%", "2:12: nothing is wrong with such a link"),
+    ("link n1 n2", "2:11: the line needs a fault of the link here: `link n1 n2"),
+    ("link n1 n2 drop 0%", "2:12: this link would have no fault"),
     ("link n1 n2 drop 110%", "2:17: `110%` is not a share of all datagrams such as 10% or 0.1"),
-    ("link n1 n2 dorp 10%", "2:12: `dorp` is not a word that can stand here; did you mean `drop`?"),
-    ("link n1 n2 drop 10% drop 20%", "2:21: `drop` is there twice"),
-    ("skew n1 110", "2:9: `110` is not a clock's speed from 0% to 10000% of the truth, such as 110%"),
+    ("link n1 n2 dorp 10%", "2:12: `dorp` is not a valid option of this verb; did you mean `drop`?"),
+    ("link n1 n2 drop 10% drop 20%", "2:21: `drop` is given twice"),
+    ("skew n1 110", "2:9: `110` is not a clock's speed from 0% to 10000% of real time, such as 110%"),
     ("jump n1 soon", "2:9: `soon` is not a time such as +5s or -500ms, up to 24h: `jump SERVER +5s`"),
     ("load 0 clients", "2:6: `0` is not a number of clients from 1 to 1000"),
     ("load 8 for 3s", "2:8: `for` is not `clients`"),
-    ("load 8 clients reads 1", "2:22: `1` is not reads to writes such as 1:1 or 9:1"),
+    ("load 8 clients reads 1", "2:22: `1` is not a read:write ratio such as 1:1 or 9:1"),
     ("load 8 clients reads 0:0", "2:22: `0:0` is not reads to writes"),
-    ("load 8 clients keyz 3", "2:16: `keyz` is not a word that can stand here; did you mean `keys`?"),
-    ("measure", "2:8: the line needs a name of what is measured here: `measure NAME: reads 10:1"),
-    ("measure log for 1s", "2:19: the line needs `reads` and reads to writes, such as 10:1, here"),
+    ("load 8 clients keyz 3", "2:16: `keyz` is not a valid option of this verb; did you mean `keys`?"),
+    ("measure", "2:8: the line needs a name for the measurement here: `measure NAME: reads 10:1"),
+    ("measure log for 1s", "2:19: the line needs `reads` and a read:write ratio, such as 10:1, here"),
     ("measure log reads 1:1", "2:22: the line needs `for` and a time here: `measure NAME:"),
-    ("measure log reads 0:1 for 1s", "2:19: `0:1` is not enough to measure a read in: `measure NAME:"),
-    ("measure log reads 1:1 for 0s", "2:27: `0s` is not enough to measure a read in"),
+    ("measure log reads 0:1 for 1s", "2:19: `0:1` is not enough to measure any reads: `measure NAME:"),
+    ("measure log reads 1:1 for 0s", "2:27: `0s` is not enough to measure any reads"),
     ("measure log reads 1:1 clients 0 for 1s", "2:31: `0` is not a number of clients from 1 to 1000"),
-    ("measure log rate 3", "2:13: `rate` is not a word that can stand here; did you mean `reads`"),
+    ("measure log rate 3", "2:13: `rate` is not a valid option of this verb; did you mean `reads`"),
     ("restart", "2:8: the line needs `all` here: `restart all [NODE FLAGS…]`"),
     ("restart n1", "2:9: `n1` is not `all`: `restart all"),
     (
@@ -214,7 +214,7 @@ const MISTAKES: &[(&str, &str)] = &[
     ("expect leader n9 within 4s", "2:1: `n9` is not a server of this cluster"),
     ("expect all within 4s", "2:8: `all` is not a condition; did you mean `all caught up`"),
     ("expect 12 voters within 4s", "2:8: `12` is not a number of voters from 1 to 9"),
-    ("up 3", "2:1: the cluster is up already: `up` stands first, and once"),
+    ("up 3", "2:1: the cluster is already up: use `up` once, at the start"),
     ("down\nheal", "3:1: nothing can follow `down`, which ends the cluster"),
     ("remove n3\nkill n3", "3:1: `n3` is not a server of this cluster; did you mean `n1`, `n2`?"),
 ];
@@ -228,7 +228,7 @@ fn errors_name_line_column_and_a_correction() {
     });
     let wrong: String = wrong.collect();
     assert!(wrong.is_empty(), "{wrong}");
-    assert_eq!(parse_error(""), "bad.scenario:1:1: nothing is done here: begin with `up 3`");
+    assert_eq!(parse_error(""), "bad.scenario:1:1: there are no commands: begin with `up 3`");
     assert!(parse_error("wait 1s\n").starts_with("bad.scenario:1:1: there is no cluster yet"));
     assert!(
         parse_error("up 12\n").starts_with("bad.scenario:1:4: `12` is not a number of servers from 1 to 9")

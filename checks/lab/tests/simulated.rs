@@ -296,8 +296,8 @@ fn failed_expectations_show_the_cluster_state() {
         "expect 1 leader change within 1s",
         "expect two leaders at once within 1s",
         "expect leader n2 within 1s",
-        "kill n1\nexpect steady for 4s",
-        "kill n1\nexpect steady for 300ms",
+        "kill n1\nexpect same leader for 4s",
+        "kill n1\nexpect same leader for 300ms",
     ];
     for (at, lines) in missed.iter().enumerate() {
         let (exit, text) = run_lines(&format!("missed-{at}"), lines);

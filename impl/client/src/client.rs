@@ -62,7 +62,7 @@ pub struct Options {
     pub in_session: bool,
     /// Seed of the random delays between retries.
     pub seed: u64,
-    /// Parser for errors. By default, those of raftlab servers.
+    /// Parser for the body of an error response. The default reads the error format of raftlab servers.
     pub read_error: ReadError,
 }
 
@@ -217,7 +217,7 @@ impl Client {
     ///
     /// Returns an error if the change was not made, or the outcome is unknown.
     pub async fn change(&mut self, request: &MemberRequest) -> Result<Members, Failure> {
-        // A membership change takes as long as two commands, and no other server could do it meanwhile.
+        // One attempt gets the whole timeout: a change can need two log entries, and only the leader can make it.
         let attempt = Some(self.options.timeout);
         let request =
             Request { attempt, ..Request::change(HttpRequest::post("/v1/members", request), false) };

@@ -52,7 +52,7 @@ pub struct Plan {
     pub seed: u64,
 }
 
-/// Hooks into a run in progress.
+/// Controls of a running load test: a callback for finished operations, a stop flag, and the clock.
 #[derive(Clone, Default)]
 pub struct Hooks {
     /// Called with every operation when it has ended, in the task of its client. It must not block for long.
@@ -156,7 +156,7 @@ pub async fn run<T: Target>(plan: &Plan, hooks: &Hooks, mut connect: impl FnMut(
 /// State that all clients share.
 struct Shared {
     plan: Plan,
-    /// Padding, as long as a value.
+    /// Text that pads each written value to `value_bytes`.
     filler: String,
     hooks: Hooks,
     /// Number of operations that were started.

@@ -48,7 +48,7 @@ pub struct Features {
     /// pre-vote is on. A leader that can send but receives no replies is replaced only with check-quorum.
     pub disregard_votes: bool,
     /// Method by which a leader makes reads linearizable (dissertation 6.4). With [`ReadMode::Lease`], followers also
-    /// make promises to their leader.
+    /// promise their leader to elect no other leader for a while.
     pub reads: ReadMode,
 }
 
@@ -185,7 +185,7 @@ impl Config {
         self.features
     }
 
-    /// Returns whether a follower with these settings records if it has heard from its leader recently.
+    /// Returns whether these settings require a follower to track recent contact with its leader.
     pub(crate) fn tracks_leader_contact(&self) -> bool {
         self.features.pre_vote || self.features.disregard_votes || self.lease().is_some()
     }

@@ -1,4 +1,4 @@
-//! Order of effects around a disk that takes its time.
+//! Queue for the effects that must wait until a disk write has finished.
 //!
 //! **Problem.** A server continues to process inputs while its disk writes. Some effects depend on writes that are not
 //! on disk yet, and the state machine needs everything in order.
@@ -25,7 +25,7 @@ use crate::effects::{Effects, Outbox};
 /// Effects of one server that wait for its disk.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct DiskQueue {
-    /// Effects since the last batch.
+    /// Effects collected since the disk got its last batch. They form the next batch.
     pub(crate) waiting: Option<Effects>,
     /// True if the disk is writing a batch.
     pub(crate) writing: bool,

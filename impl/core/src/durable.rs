@@ -21,8 +21,8 @@ pub struct Durable {
     pub snapshot: Option<Arc<Snapshot>>,
     /// Log entries after the snapshot.
     pub log: Log,
-    /// Longest promise to a leader that may still bind this server after a restart (dissertation 6.4.1). 0 if it never
-    /// made one.
+    /// Longest time for which this server may still have to elect no other leader after a restart, as promised for a
+    /// leader's lease (dissertation 6.4.1). 0 if it never made such a promise.
     pub promise: Span,
 }
 
@@ -61,7 +61,7 @@ pub enum Write {
     },
     /// Snapshot that replaces the previous one, and all entries that it covers ([`Log::compact`]).
     Snapshot(Arc<Snapshot>),
-    /// Longest promise to a leader, in place of the previous one ([`Durable::promise`]).
+    /// New value of [`Durable::promise`]: how long this server must elect no other leader after a restart.
     Promise(Span),
 }
 

@@ -57,7 +57,7 @@ pub enum Input {
 /// Timer of a server. The host chooses its duration. A model checker lets any running timer fire at any time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Timer {
-    /// Fires when a follower or candidate has not heard from a leader for an election timeout (§5.2). The host draws a
+    /// Fires when a follower or candidate has not heard from a leader for an election timeout (§5.2). The host picks a
     /// new random duration at each start.
     Election,
     /// Fires when a leader must send heartbeats (§5.2). Its duration is much shorter than the election timeout (§5.6).
@@ -123,7 +123,7 @@ pub struct Effects {
     pub(crate) at_once: Vec<(NodeId, Message)>,
     /// Messages that wait for the disk. They are a set because their order and duplicates have no meaning.
     pub(crate) after_writes: BTreeSet<(NodeId, Message)>,
-    /// New state of the state machine. The entries in `committed` come after it.
+    /// Snapshot that replaces the state machine's state. The entries in `committed` are applied after it.
     pub(crate) restored: Option<Arc<Snapshot>>,
     pub(crate) committed: Vec<Entry>,
     pub(crate) reads: Vec<ReadAt>,

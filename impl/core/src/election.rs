@@ -31,8 +31,8 @@ use crate::{guard, rule};
 impl Raft {
     /// Starts an election, or with pre-vote asks first whether it can be won (§5.2, dissertation 9.6).
     ///
-    /// A server only restarts its timer if it may not start an election: it is not a voter, or it still keeps a promise
-    /// to a leader (`lease.rs`).
+    /// If this server may not start an election, it just restarts its timer. That is the case if it is not a voter, or
+    /// has promised a leader to elect no other one yet (`lease.rs`).
     pub(crate) fn election_timeout(&mut self, effects: &mut Effects) {
         if self.is_leader() {
             return;
@@ -53,9 +53,9 @@ impl Raft {
         let Some(term) = self.term.next() else { return };
         self.term = term;
         self.voted_for = rule!(self, CandidateVotesForItself, Some(self.id()));
-        // Chunks of two leaders must not be mixed.
+        // Drop a partly received snapshot: chunks from two leaders must not be mixed.
         self.incoming = None;
-        // Its own vote counts once it is on disk (`persisted`).
+        // The candidate starts with no votes: its own counts only once it is on disk (`persisted`).
         self.role = Role::Candidate { votes: rule!(self, PreVotesAreNoVotes, BTreeSet::new()) };
         effects.restart.push(Timer::Election);
         let last = self.last_log_id();
@@ -133,7 +133,7 @@ impl Raft {
         let may_vote = guard!(self, OneVotePerTerm, self.voted_for.is_none_or(|vote| vote == candidate));
         let granted = rule!(self, NonVotersVote, may_vote && self.is_candidate_up_to_date(last));
         if granted {
-            // `step` adds the write, and the reply waits for it.
+            // `step` adds the disk write for this vote, and the reply waits for that write.
             self.voted_for = Some(candidate);
             effects.restart.push(Timer::Election);
             if matches!(self.role, Role::PreCandidate { .. }) {
@@ -161,7 +161,7 @@ impl Raft {
     pub(crate) fn enter_term(&mut self, term: Term, effects: &mut Effects) {
         self.term = term;
         self.voted_for = None;
-        // Chunks of two leaders must not be mixed.
+        // Drop a partly received snapshot: chunks from two leaders must not be mixed.
         self.incoming = None;
         rule!(self, StepDownOnHigherTerm, self.step_down(effects));
     }

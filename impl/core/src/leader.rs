@@ -20,7 +20,7 @@ pub struct Progress {
     pub snapshot_bytes: u64,
 }
 
-/// Observations that a leader checks once per election timeout (dissertation 6.2). Always empty without check-quorum.
+/// Follower replies and disk progress that a leader tracks for check-quorum (dissertation 6.2). Empty without it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct QuorumCheck {
     /// Servers that have replied since the last check.
@@ -35,13 +35,13 @@ pub struct QuorumCheck {
 pub struct Reads {
     /// Number of the latest round of heartbeats, or 0 before the first.
     pub round: Round,
-    /// State of the latest round, until a majority has answered it. `None` if no round is open.
+    /// Latest round of heartbeats, while it waits for replies from a majority. `None` if no round is waiting.
     pub open: Option<OpenRound>,
-    /// Reads that wait for the next round.
+    /// Reads that wait for the next round of heartbeats to confirm that this server still leads.
     pub waiting: Vec<ReadId>,
     /// Reads in the mode [`ReadMode::Log`](crate::ReadMode::Log), each with the index of its no-op.
     pub logged: Vec<ReadAt>,
-    /// State of the leader's lease. While the leader holds a lease, reads need no round.
+    /// State of the leader's lease. While the leader holds a lease, reads need no round of heartbeats.
     pub lease: LeaseState,
 }
 
@@ -80,7 +80,7 @@ impl Progress {
 }
 
 impl Reads {
-    /// Returns the initial state for a new leader. With leases, its first `AppendEntries` are already round 1.
+    /// Returns the read state of a new leader. With leases, its first `AppendEntries` count as heartbeat round 1.
     pub(crate) fn at_election(wants_lease: bool, commit: Index) -> Reads {
         let mut reads = Reads::default();
         if wants_lease {

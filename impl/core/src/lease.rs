@@ -81,25 +81,25 @@ impl Raft {
 
 /// Methods of a follower.
 impl Raft {
-    /// Returns the duration of the longest promise to a leader that may bind this server, or 0.
+    /// Returns the longest time for which this server may have promised to elect no other leader, or 0.
     ///
     /// [`Timer::LeaderContact`](crate::Timer::LeaderContact) must run for at least as long.
     pub fn promise(&self) -> Span {
         self.promise
     }
 
-    /// Returns whether a promise binds this server now. It then elects no leader, in any term.
+    /// Returns whether this server's promise to elect no other leader is still in force. It applies in every term.
     pub(crate) fn is_bound_by_promise(&self) -> bool {
         self.promise > Span(0) && matches!(self.role, Role::Follower { in_contact: true, .. })
     }
 
-    /// Returns whether a promise from before a restart binds this server, and is longer than what it promises now.
+    /// Returns whether a promise not to vote, made before a restart, is in force and longer than the current setting.
     pub(crate) fn is_bound_by_older_promise(&self) -> bool {
         self.is_bound_by_promise() && self.promise > self.config.promise()
     }
 
-    /// Promises the leader to wait, and returns for how long. If this promise is longer than all earlier ones, it is
-    /// written to disk before the reply is sent.
+    /// Promises to elect no other leader for a while, and returns for how long. A promise that is longer than the
+    /// stored one is written to disk before the reply is sent.
     pub(crate) fn make_promise(&mut self, effects: &mut Effects) -> Span {
         let promise = self.config.promise();
         if self.promise > promise {

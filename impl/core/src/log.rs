@@ -97,7 +97,7 @@ impl Log {
         self.after(low, position(high.0.saturating_sub(low.0)))
     }
 
-    /// Returns the number of indexes from the first entry in the log up to `index`, even if the log ends earlier.
+    /// Returns the position in `entries` of the entry after `index`. It may be beyond the end of the log.
     fn offset(&self, index: Index) -> usize {
         position(index.0.saturating_sub(self.base.index.0))
     }

@@ -192,7 +192,7 @@ impl fmt::Display for Body {
     }
 }
 
-/// Prints the round, unless there was none yet.
+/// Prints the number of the heartbeat round, or nothing if it is 0 (no round yet).
 fn write_round(f: &mut fmt::Formatter<'_>, round: Round) -> fmt::Result {
     if round == Round::default() { Ok(()) } else { write!(f, " round={round}") }
 }

@@ -21,7 +21,7 @@ pub enum Part {
     Host,
 }
 
-/// One part of some effects, to be printed or serialized. The messages that wait for the disk cannot be taken from it.
+/// View of one `Part` of `Effects`, only to print or serialize it: a host cannot use it to send messages too early.
 pub struct Shown<'a>(&'a Effects, Part);
 
 impl Part {

@@ -39,7 +39,7 @@ pub struct Raft {
     /// commitIndex: the last entry that this server knows to be committed. Committed entries are never lost or changed,
     /// so the state machine may apply them.
     pub(crate) commit: Index,
-    /// Duration of the longest promise to a leader that may bind this server, or 0 (`lease.rs`).
+    /// Longest time for which this server may have promised to elect no other leader, or 0 (`lease.rs`).
     pub(crate) promise: Span,
     pub(crate) role: Role,
 }
@@ -81,7 +81,7 @@ pub enum Role {
         own_match: Index,
         /// nextIndex and matchIndex of every other server.
         peers: BTreeMap<NodeId, Progress>,
-        /// Observations for the next check-quorum.
+        /// Follower replies and disk progress, from which check-quorum decides whether this leader steps down.
         quorum: QuorumCheck,
         /// Server to which the leader is transferring leadership, if any.
         transfer: Option<NodeId>,
@@ -150,7 +150,7 @@ impl Raft {
         effects
     }
 
-    /// Applies the rule about terms (§5.1), then calls the handler of the message.
+    /// Enters the message's term if it is newer, rejects requests from older terms (§5.1), then calls the handler.
     ///
     /// Handlers of requests therefore see only the current term, except that a `PreVote` may come from a later one.
     /// Handlers of replies must check the term themselves.
@@ -184,7 +184,7 @@ impl Raft {
                 self.handle_snapshot_reply(from, message.term, (last, held), effects);
             }
             Body::TimeoutNow => self.handle_timeout_now(from, effects),
-            // `observe_term` has done all there is to do.
+            // This message carries only a term, which `observe_term` has already handled.
             Body::NewerTerm => {}
         }
     }

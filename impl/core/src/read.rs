@@ -52,7 +52,7 @@ impl Raft {
             effects.reads.push(ReadAt { id, index: self.commit });
         } else if let Some(reads) = self.reads_mut() {
             reads.waiting.push(id);
-            // An open round does not confirm this read: it started before.
+            // Heartbeats that were sent before this read arrived cannot confirm it, so it waits for the next round.
             rule!(self, RoundAfterRead);
         }
     }
@@ -77,8 +77,8 @@ impl Raft {
         guard!(self, ReadAfterOwnCommit, self.log.term_at(self.commit) == Some(self.term))
     }
 
-    /// Records that `peer` has answered the open round, and for how long it has promised to elect no other leader. Only
-    /// the first answer of a peer to a round counts.
+    /// Records that `peer` has answered the current round of heartbeats, and for how long it has promised to elect no
+    /// other leader. Only the first answer of a peer to a round counts.
     pub(crate) fn confirm_round(&mut self, peer: NodeId, answered: Round, promise: Span) {
         if let Some(Reads { round, open: Some(open), .. }) = self.reads_mut()
             && answered == *round
@@ -87,7 +87,7 @@ impl Raft {
         }
     }
 
-    /// Answers all reads that are confirmed, and starts a round for those that wait. Called at the end of each step.
+    /// Answers reads for which leadership is confirmed, and starts a heartbeat round for the rest, after each step.
     pub(crate) fn serve_reads(&mut self, now: Time, effects: &mut Effects) {
         self.answer_logged_reads(effects);
         self.finish_round(now, effects);
@@ -120,7 +120,7 @@ impl Raft {
         }
     }
 
-    /// Ends the open round if a majority has answered it: answers its reads, and extends the lease.
+    /// Ends the current round of heartbeats if a majority has replied: answers its reads, and extends the lease.
     fn finish_round(&mut self, now: Time, effects: &mut Effects) {
         let (id, own) = (self.id(), self.config.promise());
         let Some(open) = self.reads_mut().and_then(|reads| reads.open.as_mut()) else { return };

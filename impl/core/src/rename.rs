@@ -113,7 +113,7 @@ fn renamed_all(servers: &BTreeSet<NodeId>, names: &impl Names) -> BTreeSet<NodeI
 }
 
 impl Reads {
-    /// Renames the servers that confirmed a round. Reads contain no names that Raft knows.
+    /// Returns a copy in which the servers that answered the heartbeat round are renamed. No other field has ids.
     fn renamed(&self, names: &impl Names) -> Reads {
         let Reads { round, open, waiting, logged, lease } = self;
         let open = open.as_ref().map(|OpenRound { index, reads, confirmed, sent }| OpenRound {

@@ -251,10 +251,10 @@ impl Raft {
             return;
         }
         self.heard_from_leader(leader, effects);
-        // Steps 2 to 4. Step 1 is in `receive`.
+        // Figure 2, steps 2 to 4: check `prev`, delete conflicts, append. Step 1, the term check, is in `receive`.
         let answer = match self.append_if_matching(prev, entries, effects) {
             Ok(matched) => {
-                // Step 5.
+                // Figure 2, step 5: advance commitIndex towards the leader's.
                 self.follow_commit(leader_commit, matched, effects);
                 AppendResult::Accepted { matched }
             }
@@ -334,7 +334,7 @@ impl Raft {
     pub(crate) fn commit_to(&mut self, index: Index, effects: &mut Effects) {
         effects.committed.extend_from_slice(self.log.between(self.commit, index));
         self.commit = index;
-        // A configuration is in use since it was appended.
+        // Nothing to do for a committed configuration: it took effect when it was appended.
         rule!(self, ConfigAtAppend);
     }
 }

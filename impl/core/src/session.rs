@@ -81,7 +81,7 @@ pub struct Sessions<R> {
 struct Session<R> {
     /// Index of the latest entry that used this session.
     used: Index,
-    /// Lowest number whose response the client may still need.
+    /// Lowest sequence number of a command whose response the client may still need.
     unanswered: Sequence,
     responses: BTreeMap<Sequence, R>,
 }
@@ -124,10 +124,10 @@ impl<R> Sessions<R> {
         self.open_expiring(at, Sessions::next_to_expire)
     }
 
-    /// Opens a session by the rule of older logs: if the table is full, the least recently used session expires,
+    /// Opens a session as older versions did: if the table is full, the least recently used session expires,
     /// whether it executed a command or not.
     ///
-    /// Two servers may replay different parts of one log. They reach the same table only if each entry keeps its rule.
+    /// Log entries from those versions must keep this behavior, or servers that replay them would get another table.
     pub fn open_by_old_rule(&mut self, at: Index) -> Opened {
         self.open_expiring(at, |sessions| sessions.least_recently_used(|_| true))
     }

@@ -43,7 +43,7 @@ impl Raft {
         let membership = Arc::new(self.membership_at(through).clone());
         let last = self.log.id_at(through);
         self.replace_log_start(Snapshot { last, membership, state }, effects);
-        // Followers have nothing of the new snapshot yet.
+        // Restart all snapshot transfers at byte 0: no follower has any part of the new snapshot.
         if let Role::Leader { peers, .. } = &mut self.role {
             for progress in peers.values_mut() {
                 progress.snapshot_bytes = 0;
@@ -106,7 +106,7 @@ impl Raft {
         self.send_at_once(to, body, effects);
     }
 
-    /// Sends the next chunk after a follower has said how much it has. A restarted follower has less than before.
+    /// Sends the next snapshot chunk after a follower has reported how many bytes it has: fewer if it has restarted.
     pub(crate) fn handle_snapshot_reply(
         &mut self,
         from: NodeId,
@@ -151,9 +151,9 @@ impl Raft {
         if rule!(self, StaleSnapshotIgnored, is_committed) {
             effects.ignored = Some(Ignored::Stale { last, commit: self.commit });
         } else if rule!(self, MatchingSuffixKept, !is_committed && self.log.contains(last)) {
-            // (`!is_committed` is new information only to a checker that has disabled the rule above.)
-            // The log has everything that the snapshot covers, so it stays (step 6). Now these entries are committed
-            // here too.
+            // The log has every entry that the snapshot covers: keep the log (Figure 13, step 6), and commit these
+            // entries. The test `!is_committed` above matters only if the model checker has disabled
+            // `StaleSnapshotIgnored`.
             self.commit_to(last.index, effects);
         } else if let Some(state) = self.add_chunk(last, (offset, length, data), effects) {
             self.install(Snapshot { last, membership, state }, effects);

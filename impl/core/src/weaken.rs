@@ -44,7 +44,7 @@ macro_rules! rule {
     };
 }
 
-/// Expands to the value of a disabled rule, or to its action where the rule itself says that nothing happens.
+/// Expands to what a server does when the named rule is disabled: it uses a wrong value, or takes a wrong action.
 #[rustfmt::skip]
 macro_rules! disabled {
     // Elections.
@@ -115,7 +115,7 @@ impl Config {
     }
 }
 
-/// Bugs outside the rules, of a host or of a whole implementation.
+/// Deliberate bugs for the model checker that do not correspond to a named `Rule`.
 impl Raft {
     /// Forgets the entries after `last` in memory only, like a faulty server that rolls back after a failed write.
     pub fn forget_after(&mut self, last: Index) {
@@ -128,7 +128,7 @@ impl Raft {
     }
 }
 
-/// Parts of disabled rules that are too long for the table.
+/// Helpers for the macro `disabled!`: wrong behavior that is too long to write there.
 impl Raft {
     pub(crate) fn is_disabled(&self, rule: Rule) -> bool {
         self.config.is_disabled(rule)
@@ -171,14 +171,14 @@ impl Raft {
         Raft { config, ..self }
     }
 
-    /// Returns the number of the open round if it starts in this step, and 0 otherwise.
+    /// Returns the number of the current heartbeat round if it starts in this step, and 0 otherwise.
     pub(crate) fn round_if_new(&self) -> crate::Round {
         let is_new =
             self.reads().is_some_and(|reads| matches!(&reads.open, Some(open) if open.sent.is_none()));
         if is_new { self.round() } else { crate::Round(0) }
     }
 
-    /// Moves the latest read into the open round, if there is one.
+    /// Adds the latest read to the heartbeat round in progress, if any. A deliberate bug: that round began too early.
     pub(crate) fn join_open_round(&mut self) {
         if let Some(reads) = self.reads_mut()
             && let Some(open) = &mut reads.open

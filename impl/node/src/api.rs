@@ -162,12 +162,12 @@ pub enum MemberRequest {
         /// Address for clients.
         http: Option<SocketAddr>,
     },
-    /// Makes a voter of a learner that has caught up.
+    /// Promotes a learner that has caught up to a voter.
     Promote {
         /// Name of the server.
         server: String,
     },
-    /// Makes a learner of a voter.
+    /// Demotes a voter to a learner.
     Demote {
         /// Name of the server.
         server: String,

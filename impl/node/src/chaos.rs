@@ -304,7 +304,7 @@ impl Links {
 }
 
 impl DiskFault {
-    /// Returns the delay of one sync. `share` is a random number from 0 to 1.
+    /// Returns the delay of one sync: the fixed delay plus `share` times the jitter. `share` is random, from 0 to 1.
     pub fn delay(self, share: f64) -> Duration {
         millis(self.sync_delay_ms + share * self.sync_jitter_ms)
     }

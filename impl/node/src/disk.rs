@@ -66,7 +66,7 @@ pub trait Disk {
     /// Returns the operating system's error.
     fn remove(&self, name: &str) -> io::Result<()>;
 
-    /// Makes all changes of names durable: when this returns, they survive a crash.
+    /// Syncs the directory: when this returns, all earlier file creations, renames and removals survive a crash.
     ///
     /// # Errors
     ///

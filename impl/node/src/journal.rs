@@ -66,7 +66,7 @@ use crate::wal::Identity;
 /// File extension of journals: recordings of everything that a core received.
 pub const SUFFIX: &str = ".journal";
 
-/// Journal file of one incarnation. Records reach the file only when the host calls [`flush`](Journal::flush).
+/// File that records the core's inputs during one run of a server process. [`flush`](Journal::flush) writes to it.
 #[derive(Debug)]
 pub struct Journal {
     file: File,
@@ -96,7 +96,7 @@ struct Buffer {
     true_time: TrueTime,
 }
 
-/// Returns the file name of the journal for the incarnation `life` of `server`.
+/// Returns the file name of the journal for the recorded run number `life` of `server`, such as `n1-3.journal`.
 pub fn name(server: NodeId, life: u64) -> String {
     format!("{server}-{life}{SUFFIX}")
 }
@@ -108,14 +108,14 @@ pub fn named(name: &str) -> Option<(NodeId, u64)> {
     (self::name(found.0, found.1) == name).then_some(found)
 }
 
-/// Replaces a complete journal by the same one in gzip. The name stays.
+/// Compresses a finished journal with gzip. The file keeps its name.
 ///
 /// # Errors
 ///
 /// Returns the operating system's error. The journal has not changed then.
 pub fn compress(path: &Path) -> io::Result<()> {
     let mut journal = File::open(path)?;
-    // gzip records the length in 32 bits, and a reader needs it.
+    // Leave 4 GiB or more uncompressed: the reader needs the original length, which gzip stores in 32 bits.
     if journal.metadata()?.len() > u64::from(u32::MAX) {
         return Ok(());
     }
@@ -268,7 +268,7 @@ impl Buffer {
         }
     }
 
-    /// Completes the record of an input from which the core did not return.
+    /// Closes the record of a step in which the core panicked, if there is one, and marks it as unfinished.
     fn seal_unfinished(&mut self) {
         if let Some(at) = self.open_record {
             if self.bytes[at + HEAD_BYTES] == Kind::Step as u8 {

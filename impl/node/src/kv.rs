@@ -77,7 +77,7 @@ pub enum Outcome {
     Invalid,
 }
 
-/// Beginning of a snapshot. The pairs follow.
+/// First part of an encoded snapshot: everything except the key-value pairs, which follow it.
 #[derive(Serialize, Deserialize)]
 struct Head {
     applied: LogId,

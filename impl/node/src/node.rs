@@ -419,7 +419,7 @@ impl Node {
         let step_output = self.replica.step(now, Input::Read(id));
         match step_output.answer {
             Some(Answer::NotLeader { leader }) => output.replies.push((request_id, Reply::NotLeader(leader))),
-            // Reads through the log end when leadership is transferred.
+            // In the read mode `log`, reads are refused during a leadership transfer. Redirect to the successor.
             Some(Answer::Transferring { to }) => {
                 output.replies.push((request_id, Reply::NotLeader(Some(to))));
             }
@@ -428,7 +428,7 @@ impl Node {
         self.handle(now, step_output, output)
     }
 
-    /// Carries out the effects of a step on this server, and adds the others to `output`.
+    /// Carries out a step's effects on timers and the state machine, and adds messages and replies to `output`.
     fn handle(
         &mut self,
         now: Time,
@@ -477,8 +477,8 @@ impl Node {
         output.replies.extend(own.map(|waiter| (waiter.request_id, Reply::Done(entry.id, outcome))));
     }
 
-    /// Removes and returns the proposals whose outcome the committed entry `last` decides: those with a lower or equal
-    /// term and index, compared in this order.
+    /// Removes and returns the waiting proposals whose outcome is known now that `last` is committed: those from an
+    /// earlier term, and those from the same term up to its index.
     ///
     /// Each of them is either in the log before `last`, or can never be committed: any log with both entries has them
     /// in this order (§5.4.1).

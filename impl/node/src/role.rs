@@ -32,14 +32,14 @@ pub enum RoleReason {
     Removed,
 }
 
-/// State of a server before a step, as far as reasons depend on it.
+/// Facts saved before a step, to explain afterwards why the server's role or term changed.
 pub(crate) struct Before {
     role: &'static str,
     term: Term,
     input: Trigger,
 }
 
-/// Input of a step, as far as reasons for the new role depend on it.
+/// Summary of a step's input, with just enough detail to explain a change of role.
 #[derive(Clone, Copy)]
 enum Trigger {
     Message(NodeId),

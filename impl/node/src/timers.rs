@@ -93,7 +93,7 @@ impl Timers {
         self.timing
     }
 
-    /// Restarts a timer. `promise` is the longest promise to a leader that binds this server, or 0.
+    /// Restarts a timer. `promise` is how long this server has promised to elect no other leader, or 0.
     pub fn restart(&mut self, timer: Timer, promise: Span, now: Time) {
         let span = match timer {
             Timer::Election => self.election_timeout(),
@@ -111,8 +111,8 @@ impl Timers {
         due.is_some()
     }
 
-    /// Stops the timer that has been due the longest, and returns it if it is in `running`. Otherwise continues with
-    /// the next one.
+    /// Stops and returns the most overdue of the `running` timers, or `None` if none is due. Timers that were due
+    /// before it but are not in `running` are stopped and skipped.
     ///
     /// Of timers that are due at the same time, `Election` fires last: `LeaderContact` first ends the promise that
     /// blocks elections.

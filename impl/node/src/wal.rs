@@ -87,8 +87,8 @@ use crate::disk::{Disk, File};
 /// Length of a segment that is prepared in the background.
 pub const SEGMENT_BYTES: u64 = 32 << 20;
 
-/// Free space in a segment that is created while a start or a write waits for it. Such a segment is short, because that
-/// is faster.
+/// Bytes of free space in a segment that must be created on demand, at startup or during a write. It is small, because
+/// the server waits while this space is filled with zeros.
 const ROOM_BYTES: u64 = 1 << 20;
 
 /// Number of zeros written at once.
@@ -147,7 +147,7 @@ impl<D: Disk> Wal<D> {
         };
         let name = segment_name(header.number);
         write_file(&disk, &name, &bytes, header.len)?;
-        // Remove these files only now. They were needed until the name of the new segment was durable.
+        // Remove the obsolete files only now: recovery needed them until the new segment's name was durable.
         remove(&disk, &covered)?;
         let file = disk.open(&name).map_err(OpenError::io(format!("opening {name} for writing")))?;
         let wal = Wal {
@@ -303,7 +303,7 @@ impl<D: Disk> Wal<D> {
         Ok(())
     }
 
-    /// Returns the length for a new segment whose first `used` bytes are known.
+    /// Returns the file length for a new segment that starts with `used` bytes of data.
     ///
     /// This is the full length if the spare segment is ready and at least half of it stays free. Otherwise the segment
     /// is short, because a write is waiting for it.
@@ -326,7 +326,7 @@ impl<D: Disk> Wal<D> {
         Ok(())
     }
 
-    /// Creates the segment with this header and these first bytes, and continues after them.
+    /// Creates a segment that starts with `bytes`, and makes it the one to which later records are appended.
     fn continue_in(&mut self, header: Header, bytes: &[u8]) -> Result<(), WriteError> {
         let name = segment_name(header.number);
         let spare = self.spare.take_if(|spare| spare.is_ready(header.len));
@@ -357,7 +357,7 @@ fn encode(bytes: Vec<u8>, writes: &[Write]) -> Vec<u8> {
 }
 
 /// Encodes a segment that begins with these records. Returns its header, and its bytes up to the end of the records.
-/// `len` maps that offset to the length of the file.
+/// `len` computes the length of the file from the number of these bytes.
 fn new_segment(header: &Header, payloads: &[Vec<u8>], len: impl Fn(u64) -> u64) -> (Header, Vec<u8>) {
     let records: usize = payloads.iter().map(|payload| frame::framed_len(payload.len())).sum();
     let initial_end = (HEADER_BYTES + records) as u64;

@@ -70,7 +70,7 @@ const COMMON_BYTES: usize = 40;
 const HEADER_BYTES: usize = 76;
 const TAG_BYTES: usize = 16;
 
-/// Upper limit for an AppendEntries or `InstallSnapshot` datagram without its entries, servers and snapshot data.
+/// Maximum overhead of an AppendEntries or `InstallSnapshot` datagram: all bytes but entries, server ids and chunk.
 const FRAME_BYTES_MAX: usize = HEADER_BYTES + TAG_BYTES + 72;
 
 /// Upper limit for the encoded length of an entry without its command or configuration.
@@ -118,7 +118,7 @@ pub struct Received {
     pub incarnation: u64,
     /// Other header fields.
     pub header: Header,
-    /// Message; `None` in a greeting.
+    /// Raft message; `None` in a greeting, a datagram that only announces the sender's incarnation.
     pub message: Option<Message>,
 }
 

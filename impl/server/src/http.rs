@@ -170,7 +170,7 @@ impl App {
         let timeout = timeout_ms.map_or(TIMEOUT, Duration::from_millis);
         if timeout > TIMEOUT_MAX {
             let message = format!(
-                "timeout_ms may be at most {}, and is {}",
+                "timeout_ms is too large: it may be at most {}, but the request has {}",
                 TIMEOUT_MAX.as_millis(),
                 timeout.as_millis()
             );

@@ -173,7 +173,7 @@ impl Process {
         if let Some(exposed) = all.find(|address| options.chaos && !address.ip().is_loopback()) {
             return Err(StartError::ChaosExposed(exposed));
         }
-        // A new key would lock out this server if others already use an older one, or if they run on other machines.
+        // Create a missing key only at the first start, on loopback. Otherwise the peers would not have the new key.
         let is_first_key = listen.ip().is_loopback() && !incarnation::exists(&options.data_dir);
         let key = if is_first_key { Key::read_or_create } else { Key::read }(&options.key_file)?;
         let (fired, is_stopping) = (Arc::new(FaultCounters::default()), Arc::new(AtomicBool::new(false)));

@@ -101,7 +101,7 @@ fn log(flags: &Flags) {
     let subscriber = tracing_subscriber::registry().with(filter);
     let lines =
         tracing_subscriber::fmt::layer().with_writer(io::stderr).with_ansi(io::stderr().is_terminal());
-    // This fails only if a program that embeds this one has installed its own subscriber. Then that one is wanted.
+    // This fails only if a program that embeds this one has already set up logging. Its setup then stays in use.
     let _ = match flags.log_format {
         LogFormat::Text => subscriber.with(lines.with_target(false)).try_init(),
         LogFormat::Json => subscriber.with(lines.json().flatten_event(true)).try_init(),

@@ -29,7 +29,7 @@ fn contradictory_flags_are_refused_with_a_reason() {
     assert!(short.starts_with("the election timeout (50 ms) must be longer"), "{short}");
     let drift = |drift: &str| parse(&format!("{alone} --max-clock-drift {drift}")).map(drop);
     assert!(drift("10%").is_ok());
-    assert!(drift("110%").unwrap_err().to_string().contains("not 110%"));
+    assert!(drift("110%").unwrap_err().to_string().contains("110% is out of range"));
     assert!(drift("10").is_err());
 }
 

@@ -5,14 +5,14 @@
 
 use crate::machine::{Machine, NOT_AFFORDABLE, Step};
 
-/// Initial and maximum number of slots for cells.
+/// Initial and maximum number of cache slots for cells. A cell is an actor's state with its incoming messages.
 const CELLS: (usize, usize) = (1 << 10, 1 << 18);
-/// Initial and maximum number of slots for cells after receiving messages.
+/// Initial and maximum number of cache slots for the results of adding messages to an actor's inbox.
 const ADDED: (usize, usize) = (1 << 12, 1 << 19);
-/// Number of slots for global states after an effect.
+/// Number of cache slots for the results of applying a step's effect to the global state (history, used budgets).
 const EFFECTS: usize = 1 << 12;
 
-/// The part of a cell that is needed to expand states.
+/// Cached data of a cell (an actor's state with its incoming messages): what is needed to compute successor states.
 #[derive(Clone, Copy)]
 pub(crate) struct CachedCell<'m> {
     /// Contribution of the cell to the fingerprint of a state, which is a sum.
@@ -22,20 +22,20 @@ pub(crate) struct CachedCell<'m> {
     number: u32,
     /// Number of the row's [`Summary`](crate::machine::Summary). The two upper bits are flags.
     summary: u32,
-    /// Copy of [`Row::send_only_from`](crate::machine::Row::send_only_from).
+    /// Index of the first step that only sends messages: [`Row::send_only_from`](crate::machine::Row::send_only_from).
     pub send_only_from: u32,
-    /// Copy of [`Row::send_only`](crate::machine::Row::send_only).
+    /// Id of the messages of all steps that only send: [`Row::send_only`](crate::machine::Row::send_only).
     pub send_only: u32,
 }
 
-/// The global state that an effect leads to from another global state.
+/// Cached result of applying a step's effect to the global state: the part of a state that belongs to no actor.
 #[derive(Clone, Copy)]
 pub(crate) struct CachedGlobal {
     /// Number of the previous global state (upper half) and of the effect (lower half).
     key: u64,
     /// Number of the next global state, or [`NOT_AFFORDABLE`] if a budget is used up.
     pub global: u32,
-    /// Findings in the history of the next global state, as a bit set of properties.
+    /// Bit set of the properties that the history of the next global state violates or reaches.
     pub findings: u32,
     /// Contribution of the next global state to the fingerprint of a state, which is a sum.
     pub fingerprint: u64,
@@ -63,19 +63,19 @@ impl CachedCell<'_> {
         send_only: 0,
     };
 
-    /// Returns whether the row contains steps that only send messages.
+    /// Returns whether the actor can take steps that only send messages.
     #[inline]
     pub fn has_send_only(&self) -> bool {
         (self.send_only_from as usize) < self.steps.len()
     }
 
-    /// Returns the number of the summary.
+    /// Returns the id of the cell's `Summary`, which counts its actions for the statistics.
     #[inline]
     pub fn summary(&self) -> u32 {
         self.summary & (CachedCell::CRASHED - 1)
     }
 
-    /// Returns whether the summary depends on the global state, or contains a panic.
+    /// Returns whether the cell's actions must be counted in each state anew: some depend on a budget, or panic.
     #[inline]
     pub fn is_special(&self) -> bool {
         self.summary & CachedCell::SPECIAL != 0
@@ -110,7 +110,7 @@ impl<'m> ThreadCache<'m> {
         size_of_val(&*self.cells) + size_of_val(&*self.added) + size_of_val(&*self.after_effect)
     }
 
-    /// Returns the cell with this number. Computes its row if no thread has done so yet.
+    /// Returns the cell (actor state and inbox) with this number. Computes its steps if no thread has done so yet.
     #[inline]
     pub fn cell(&mut self, number: u32) -> CachedCell<'m> {
         let slot = number as usize & (self.cells.len() - 1);

@@ -8,8 +8,8 @@ use crate::records::State;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct StepId(pub u32);
 
-/// Last step on the path to a finding. If several steps lead to a finding of the same property, the one with the lowest
-/// fingerprint is kept, so that the result does not depend on the order of threads.
+/// Last step on the path to a state that violates or reaches a property. Of several such steps for one property, the
+/// one with the lowest fingerprint is kept, so that the result does not depend on the order of threads.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct LastStep {
     pub fingerprint: u64,
@@ -64,7 +64,7 @@ impl StepId {
 }
 
 impl<const W: usize> Candidate<W> {
-    /// Returns the step that led to this candidate, to report a finding there.
+    /// Returns the step that led to this candidate state, to report a property that is violated or reached there.
     pub fn found(&self) -> LastStep {
         LastStep { fingerprint: self.fingerprint, parent: self.parent, via: self.via }
     }

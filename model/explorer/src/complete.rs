@@ -26,7 +26,7 @@ use stateright::{Model, Path, Property};
 /// Maximum number of properties of a wrapped model.
 pub const PROPERTIES_MAX: usize = 16;
 
-/// An [`ActorModel`] with a complete state hash.
+/// An [`ActorModel`] with a state hash that covers the whole state. stateright's own hash merges different states.
 #[derive(Clone)]
 pub struct Complete<M>(pub M);
 
@@ -95,7 +95,7 @@ where
 
     fn properties(&self) -> Vec<Property<Self>> {
         let all = &self.0.properties;
-        assert!(all.len() <= PROPERTIES_MAX, "a complete model has at most {PROPERTIES_MAX} properties");
+        assert!(all.len() <= PROPERTIES_MAX, "`Complete` supports at most {PROPERTIES_MAX} properties");
         let judged = |(property, condition): (&Property<_>, _)| Property {
             expectation: property.expectation.clone(),
             name: property.name,

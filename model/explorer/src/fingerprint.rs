@@ -36,7 +36,7 @@ impl OrbitFingerprints {
         }
     }
 
-    /// Returns the fingerprint that identifies `state`: its own, or with symmetry that of its orbit.
+    /// Returns the fingerprint that identifies `state`: its own, or with symmetry the lowest of all its renamings.
     pub fn fingerprint(&mut self, machine: Machine, state: &[u32]) -> u64 {
         if machine.group.len() == 1 {
             return fingerprint(machine, state);
@@ -45,20 +45,20 @@ impl OrbitFingerprints {
         self.canonical()
     }
 
-    /// Returns the fingerprint of the orbit: the lowest fingerprint under any permutation.
+    /// Returns the lowest fingerprint under any renaming of the actors. All symmetric states share it.
     pub fn canonical(&self) -> u64 {
         self.sums.iter().copied().min().unwrap_or(0)
     }
 
-    /// Returns the number of distinct states in the orbit: the size of the group, divided by the number of
-    /// permutations that leave the state unchanged.
+    /// Returns the number of distinct states that renaming the actors gives (the orbit): the number of permutations,
+    /// divided by the number of those that leave the state unchanged.
     pub fn orbit_size(&self) -> u64 {
         let canonical = self.canonical();
         (self.sums.len() / self.sums.iter().filter(|&&sum| sum == canonical).count()) as u64
     }
 
-    /// Returns the check fingerprint of the orbit, which distinguishes orbits with the same fingerprint. It is the
-    /// minimum over all permutations that have the lowest first fingerprint.
+    /// Returns a second fingerprint, which tells states apart whose first one collides. It is the minimum over all
+    /// renamings of the actors that have the lowest first fingerprint.
     pub fn check(&self, machine: Machine, state: &[u32]) -> u64 {
         let (order, canonical) = (self.sums.len(), self.canonical());
         let second = |by: usize| {
@@ -82,7 +82,7 @@ pub(crate) fn fingerprint(machine: Machine, state: &[u32]) -> u64 {
         .fold(global, |sum, &cell| sum.wrapping_add(machine.cells.get(cell).fingerprint))
 }
 
-/// Returns the fingerprint that identifies `state`: its own, or with symmetry that of its orbit.
+/// Returns the fingerprint that identifies `state`: its own, or with symmetry the lowest of all its renamings.
 #[cfg(feature = "distributed")]
 pub(crate) fn canonical_fingerprint(machine: Machine, state: &[u32]) -> u64 {
     OrbitFingerprints::new(machine).fingerprint(machine, state)

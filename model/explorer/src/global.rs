@@ -11,13 +11,13 @@ use crate::interner::MixHasher;
 /// Global part of a state, without the history. [`TypedModel`](crate::typed::TypedModel) stores the history under the
 /// same number.
 pub(crate) struct Global {
-    /// Number of units used of each budget.
+    /// Used amount of each budget. A budget limits how often an event, such as a crash, can happen in an execution.
     pub spent: Box<[u32]>,
     /// Number of the last delivered message, if the system remembers it.
     pub last: Option<u32>,
     /// Messages to actors that do not exist. They can only be lost.
     pub undeliverable: Box<[u32]>,
-    /// Findings in the history, as a bit set of properties.
+    /// Bit set of the properties that the history violates or reaches.
     pub findings: u32,
     pub origin: GlobalOrigin,
     /// Position in the order of creation. Everything that this global state was made from has a lower one.
@@ -36,7 +36,7 @@ pub(crate) enum GlobalOrigin {
 /// Change of the [`Global`] by a step. Steps with the same effect share one number. Effect 0 changes nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Effect {
-    /// Cause of the step, from [`System::cause`](crate::System::cause). `None` if it is unbounded.
+    /// Budget that the step uses, from [`System::cause`](crate::System::cause). `None` if no budget limits the step.
     pub cause: Option<usize>,
     /// Result of [`System::observation`](crate::System::observation) for the step.
     pub news: Option<u32>,

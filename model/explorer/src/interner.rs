@@ -15,7 +15,7 @@ type Numbers = HashTable<(u32, u32)>;
 /// A concurrent map from content hashes to numbers, and from numbers to contents. Numbers are assigned in the order
 /// of first appearance.
 pub(crate) struct Interner<T> {
-    /// The number of each content, with 32 bits of its hash. These bits rule out most others without a memory access.
+    /// Map from hash to number, in shards. Each entry has 32 bits of the hash, to reject most mismatches quickly.
     shards: Box<[Mutex<Numbers>]>,
     next: AtomicU32,
     items: Chunks<OnceLock<(u128, T)>>,

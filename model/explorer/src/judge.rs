@@ -11,7 +11,7 @@ const SLOTS: usize = 1 << 14;
 pub(crate) struct Judge<'m> {
     machine: Machine<'m>,
     pairs: Vec<((u32, u32), u32)>,
-    /// Keys of `tuples`. Each key consists of the numbers of all actors' states.
+    /// Keys of the cache `tuples`. Each key consists of the ids of all actors' states.
     keys: Vec<u32>,
     tuples: Vec<u32>,
     locals: Vec<u32>,
@@ -34,7 +34,7 @@ impl<'m> Judge<'m> {
         }
     }
 
-    /// Returns the findings of properties that read pairs of actors or all actors.
+    /// Evaluates the properties that read pairs of actors or all actors. Returns the violated or reached ones as bits.
     ///
     /// `changed` is the only actor that differs from a state that was already evaluated. Then only the pairs with this
     /// actor are evaluated. `None` evaluates all pairs.
@@ -62,7 +62,7 @@ impl<'m> Judge<'m> {
         findings
     }
 
-    /// Returns the findings of properties that read whole states.
+    /// Evaluates the properties that read whole states. Returns the violated or reached ones as a bit set.
     pub fn judge_state(&mut self, state: &[u32]) -> u32 {
         if !self.machine.properties.reads_states {
             return 0;

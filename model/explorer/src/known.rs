@@ -88,8 +88,8 @@ impl<const W: usize> Known<'_, W> {
     }
 }
 
-/// Returns the number of words in the table of known states. While threads update both counters, the sum can be
-/// negative for a moment, which counts as 0.
+/// Returns the number of used slots in the table of known states: the sum of both counters. While threads update them,
+/// the sum can be negative for a moment, which counts as 0.
 pub(crate) fn word_count(claimed: u64, other_words: u64) -> u64 {
     claimed.wrapping_add(other_words).cast_signed().max(0).cast_unsigned()
 }

@@ -3,7 +3,7 @@
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-/// The first lane has 2^FIRST slots. Each following lane is twice as large.
+/// The array is allocated in blocks, called lanes. The first has 2^FIRST slots, and each next one twice as many.
 const FIRST: u32 = 4;
 const LANES: usize = 14;
 

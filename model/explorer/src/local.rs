@@ -42,23 +42,23 @@ pub(crate) struct KnownLocal {
     pub origin: Origin,
     /// Position in the order of creation. Everything that this actor state was made from has a lower one.
     pub sequence: u32,
-    /// Content hash under each permutation.
+    /// Hash of this actor state under each renaming of the actors, for symmetry reduction.
     pub keys: Box<[u128]>,
-    /// Findings in this actor state, as a bit set of properties.
+    /// Bit set of the properties that this actor state violates or reaches.
     pub findings: u32,
-    /// Number of the reaction to each message, by the ordinal of the message.
+    /// Id of this state's `Reaction` to each incoming message, indexed by `KnownEnvelope::ordinal`.
     pub on_arrival: Lanes,
-    /// Messages that are dead to this state, as a bit set by ordinal.
+    /// Messages that the actor ignores from this state on, as a bit set indexed by `KnownEnvelope::ordinal`.
     pub dead: Lanes,
-    /// Messages for which `dead` is already determined, as a bit set by ordinal.
+    /// Messages whose bit in `dead` is already computed, as a bit set with the same indexes.
     pub dead_known: Lanes,
-    /// Numbers of the reactions to all events that need no message, computed on first use.
+    /// Ids of the reactions to events without a message, such as timeouts and crashes. Computed on first use.
     pub on_internal: OnceLock<Box<[u32]>>,
 }
 
 /// Table entry of a message, which includes its sender and receiver.
 pub(crate) struct KnownEnvelope {
-    /// Content hash under each permutation.
+    /// Hash of this message under each renaming of the actors, for symmetry reduction.
     pub keys: Box<[u128]>,
     pub findings: u32,
     /// Position among all messages that were ever sent to the receiver.
@@ -67,7 +67,7 @@ pub(crate) struct KnownEnvelope {
     pub flow: (Id, Id),
     pub origin: Origin,
     pub sequence: u32,
-    /// Number of the reaction to the loss of the message, computed on first use.
+    /// Id of the `Reaction` that describes the loss of this message. Computed on first use.
     pub on_loss: OnceLock<u32>,
 }
 

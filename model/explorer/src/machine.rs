@@ -47,7 +47,7 @@ pub(crate) struct Machine<'m> {
 
 /// The model's code. Actor states, messages and global states are passed by number.
 pub(crate) trait Code: Sync {
-    /// Returns the initial state: a cell for each actor, then the global part.
+    /// Returns the initial state as ids: each actor's `Cell` (its state and inbox), then the `Global` part.
     fn initial(&self) -> Vec<u32>;
 
     /// Returns a hash of the initial state and the options of the model, to notice that a checkpoint belongs to another
@@ -63,19 +63,19 @@ pub(crate) trait Code: Sync {
     /// Returns the [cause](System::cause) and the [kind](System::kind) of the action that loses this message.
     fn loss(&self, envelope: u32) -> (Option<usize>, u8);
 
-    /// Returns whether the message is dead to this actor state.
+    /// Returns whether an actor in state `local` ignores the message `envelope`, now and forever.
     fn is_dead(&self, local: u32, envelope: u32) -> bool;
 
     /// Returns the global state after an effect, or [`NOT_AFFORDABLE`] if a budget is used up.
     fn apply_effect(&self, global: u32, effect: u32) -> u32;
 
-    /// Returns whether the budget for `cause` has a unit left in this global state. Always true without a cause.
+    /// Returns whether the budgets in state `global` allow one more action with this cause. True if `cause` is `None`.
     fn affords(&self, global: u32, cause: Option<u8>) -> bool;
 
-    /// Returns the findings of properties that read pairs of actors, for these two actor states.
+    /// Returns the properties of actor pairs that the actor states `a` and `b` violate or reach, as a bit set.
     fn findings_of_pair(&self, a: u32, b: u32) -> u32;
 
-    /// Returns the findings of properties that read all actors, for these actor states.
+    /// Returns the properties of all actors together that these actor states violate or reach, as a bit set.
     fn findings_of_all(&self, locals: &[u32]) -> u32;
 
     /// Creates an evaluator of conditions on whole states, for one thread.
@@ -95,7 +95,7 @@ pub(crate) trait Code: Sync {
 
 /// Evaluator of conditions on whole states: properties, and the model's boundary.
 pub(crate) trait WholeStates: Send + Sync {
-    /// Returns the findings of properties that read whole states.
+    /// Evaluates the properties that read whole states. Returns the violated or reached ones as a bit set.
     fn findings(&mut self, state: &[u32]) -> u32;
 
     /// Returns whether the state is within the model's boundary.
@@ -106,7 +106,7 @@ pub(crate) trait WholeStates: Send + Sync {
 pub(crate) struct Cell {
     /// Contribution of the cell to the fingerprint of a state, which is a sum.
     pub fingerprint: u64,
-    /// Steps that the cell can take, computed on first use.
+    /// Steps that the actor can take with this state and inbox, computed on first use.
     pub row: OnceLock<Row>,
     pub local: u32,
     pub crashed: bool,
@@ -150,7 +150,7 @@ pub(crate) struct Tables {
     pub globals: Interner<Global>,
     pub global_fingerprints: Chunks<AtomicU64>,
     effects_applied: Memo<u32>,
-    /// Number of steps in all rows, for [`Machine::bytes`].
+    /// Total number of steps stored for all cells, to estimate memory in [`Machine::bytes`].
     pub step_count: AtomicU64,
     /// Number of words in all inboxes, for [`Machine::bytes`].
     pub inbox_words: AtomicU64,
@@ -175,8 +175,7 @@ impl Tables {
     ) -> Tables {
         let model = system.model();
         let network = NetworkKind::of(&model.init_network);
-        // There are two fingerprints for each permutation. The second one distinguishes orbits whose first ones
-        // collide.
+        // There are two fingerprints for each permutation. The second one tells states apart whose first ones collide.
         let stride = 2 * group.len();
         let tables = Tables {
             properties,
@@ -276,7 +275,7 @@ impl Tables {
         self.max_crashes > 0 && cells.iter().filter(|cell| cell.crashed).count() < self.max_crashes
     }
 
-    /// Returns the number of an effect. The empty effect has number 0.
+    /// Returns the id of an effect: a step's change to the global state. The empty effect has id 0.
     pub fn effect_number(&self, effect: Effect) -> u32 {
         self.effects.intern(content_hash(Domain::Effect, &effect), || effect).0
     }

@@ -98,7 +98,7 @@ pub trait Node: Sized + 'static {
     type Message: Value;
     /// Event that is not a message from another node, such as a timeout or a client's request.
     type Input: Value;
-    /// Everything of a node that matters for its future.
+    /// The part of a node's state that affects its future behaviour. Nodes with equal views count as equal.
     type View: Value;
 
     /// Handles a message from another node.
@@ -155,7 +155,7 @@ pub trait Node: Sized + 'static {
     }
 }
 
-/// Implements methods of [`Node`] that your type already has as its own, with the same name and types.
+/// Implements the listed methods of [`Node`] by calling your type's inherent methods with the same names and types.
 ///
 /// [Regression tests](Nodes::regression_tests) of such a type need nothing of this crate.
 ///
@@ -257,7 +257,7 @@ pub enum Network {
     Duplicating,
     /// Messages from one node to another arrive in the order in which they were sent, as in a TCP connection.
     Ordered,
-    /// The same, but any of them can be lost, as when TCP connections break.
+    /// Messages arrive in order, as with `Ordered`, but any of them can be lost, as when TCP connections break.
     OrderedLossy,
 }
 
@@ -344,7 +344,7 @@ impl<N: Node> Nodes<N> {
         let count = self.model.actors.len();
         let ids = usize::try_from(*ids.start()).ok().zip(usize::try_from(*ids.end()).ok());
         let ids = ids.filter(|(first, last)| (1..=*last).contains(first) && *last <= count);
-        let (first, last) = ids.unwrap_or_else(|| panic!("the nodes have the ids 1 to {count}"));
+        let (first, last) = ids.unwrap_or_else(|| panic!("`ids` must be a range within 1..={count}"));
         self.symmetries = Permutation::all_of(first - 1..last, count);
         self
     }

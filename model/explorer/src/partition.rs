@@ -21,15 +21,15 @@ pub(crate) struct Partition<const W: usize> {
     processes: usize,
     /// Batches of candidates that another process must look up, each with the index of that process.
     outgoing: Mutex<Vec<(usize, Vec<Candidate<W>>)>>,
-    /// Candidates that their owner confirmed to be new.
+    /// States that are new, as confirmed by the process that owns their fingerprint.
     fresh: Mutex<Vec<Vec<Candidate<W>>>>,
     /// Number of candidates that wait for an answer from their owner.
     waiting: AtomicUsize,
-    /// The thread that runs the dataflow.
+    /// The thread that exchanges messages with the other processes (it runs the timely dataflow).
     pump: Thread,
 }
 
-/// Candidates of one thread that were not yet put into the queue, by owner.
+/// Possibly new states that one thread has collected but not yet queued, by the process that must look them up.
 pub(crate) struct Queries<const W: usize>(Vec<Vec<Candidate<W>>>);
 
 impl<const W: usize> Default for Queries<W> {
@@ -63,7 +63,7 @@ impl<const W: usize> Partition<W> {
         Some(self.owner(fingerprint)).filter(|&owner| owner != self.process)
     }
 
-    /// Adds a candidate to the next query for its owner.
+    /// Adds a possibly new state to the next query to process `owner`, which knows whether it is new.
     #[inline]
     pub fn query(&self, queries: &mut Queries<W>, owner: usize, candidate: &Candidate<W>) {
         if queries.0.is_empty() {

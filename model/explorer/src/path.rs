@@ -104,7 +104,7 @@ impl<S: System> TypedModel<'_, S> {
         reported.then_some(()).ok_or(Error::Unconfirmed("the property has another result".into()))
     }
 
-    /// Returns whether property `at` has a finding at the end of this path.
+    /// Returns whether property `at` is violated (`always`) or reached (`sometimes`) at the end of this path.
     fn is_reported(&self, at: usize, path: &[ActorModelState<S::Actor, S::History>]) -> bool {
         let (own, model) = (&self.properties.list[at], self.system.model());
         let Some(last) = path.last() else { return false };

@@ -70,7 +70,7 @@ impl<S: System> Properties<S> {
         Properties { list, pairs, tuples, states, always }
     }
 
-    /// Returns whether this result of property `at` is a finding.
+    /// Returns whether property `at` must be reported: an `always` that does not hold, or a `sometimes` that holds.
     pub fn reports(&self, at: usize, holds: bool) -> bool {
         holds != (self.always >> at & 1 == 1)
     }
@@ -81,7 +81,7 @@ impl<S: System> Properties<S> {
         judged.filter(|(at, holds)| self.reports(*at, *holds)).fold(0, |bits, (at, _)| bits | 1 << at)
     }
 
-    /// Returns the findings of properties that read a single actor, for this actor state.
+    /// Returns the properties of single actors that this actor state violates or reaches, as a bit set.
     pub fn of_local(&self, id: Id, state: &State<S>) -> u32 {
         self.findings(|reads| match reads {
             Reads::One(holds) => Some(holds(id, state)),
@@ -89,7 +89,7 @@ impl<S: System> Properties<S> {
         })
     }
 
-    /// Returns the findings in one step of an actor.
+    /// Returns the properties that this step of an actor violates or reaches, as a bit set.
     pub fn of_step(&self, id: Id, before: &State<S>, after: &State<S>) -> u32 {
         self.findings(|reads| match reads {
             Reads::Step(holds) => Some(holds(id, before, after)),
@@ -97,7 +97,7 @@ impl<S: System> Properties<S> {
         })
     }
 
-    /// Returns the findings in one message.
+    /// Returns the properties that this message violates or reaches, as a bit set.
     pub fn of_message(&self, envelope: Envelope<&Msg<S>>) -> u32 {
         self.findings(|reads| match reads {
             Reads::Message(holds) => Some(holds(envelope)),
@@ -105,7 +105,7 @@ impl<S: System> Properties<S> {
         })
     }
 
-    /// Returns the findings in a history.
+    /// Returns the properties that this history violates or reaches, as a bit set.
     pub fn of_history(&self, history: &S::History) -> u32 {
         self.findings(|reads| match reads {
             Reads::History(holds) => Some(holds(history)),
@@ -113,7 +113,7 @@ impl<S: System> Properties<S> {
         })
     }
 
-    /// Returns the findings in a pair of actors, evaluated in both orders.
+    /// Returns the properties that this pair of actors violates or reaches, in either order, as a bit set.
     pub fn of_pair(&self, a: (Id, &State<S>), b: (Id, &State<S>)) -> u32 {
         self.pairs.iter().fold(0, |bits, &at| {
             let Reads::Pair(holds) = &self.list[at].reads else { return bits };
@@ -122,7 +122,7 @@ impl<S: System> Properties<S> {
         })
     }
 
-    /// Returns the findings in the states of all actors.
+    /// Returns the properties that the states of all actors together violate or reach, as a bit set.
     pub fn of_tuple(&self, states: &[&State<S>]) -> u32 {
         self.tuples.iter().fold(0, |bits, &at| {
             let Reads::All(holds) = &self.list[at].reads else { return bits };
@@ -130,7 +130,7 @@ impl<S: System> Properties<S> {
         })
     }
 
-    /// Returns the findings in a whole state.
+    /// Returns the properties that this whole state violates or reaches, as a bit set.
     pub fn of_state(
         &self,
         model: &ActorModel<S::Actor, S::Config, S::History>,

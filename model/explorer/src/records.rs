@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 
 use crate::chunks::Chunks;
 
-/// A state: the cell of each actor, then the global part. Unused entries are 0.
+/// A state as ids: each actor's cell (its state and inbox), then the global part. Unused entries are 0.
 pub(crate) type State<const W: usize> = [u32; W];
 
 /// Number that stands for no state. It is stored as the parent of the initial state.
@@ -27,7 +27,7 @@ impl<const W: usize> Default for Record<W> {
 /// The states that are still needed, and the links from all states to their parents.
 pub(crate) struct Records<const W: usize> {
     states: Chunks<Record<W>>,
-    /// Check fingerprint of each state. `None` except in exact mode with symmetry.
+    /// Second fingerprint of each state, in case the first one collides. `None` except in exact mode with symmetry.
     checks: Option<Chunks<AtomicU64>>,
     parents: Chunks<AtomicU32>,
     /// Step that led to each state. `None` in exact mode, which finds the step by comparing states.
@@ -126,7 +126,7 @@ impl<const W: usize> Records<W> {
             == 0
     }
 
-    /// Returns the check fingerprint of a state, or 0 if check fingerprints are not stored.
+    /// Returns the second fingerprint of state `at`, which resolves collisions of the first, or 0 if none is stored.
     #[inline]
     pub fn check(&self, at: u32) -> u64 {
         self.checks.as_ref().map_or(0, |checks| checks.get(at).load(Ordering::Relaxed))
@@ -156,7 +156,7 @@ impl<const W: usize> Records<W> {
         self.blocks.load(Ordering::Relaxed) * BLOCK
     }
 
-    /// Returns the parent and the step of a reserved number, whether it was assigned or not.
+    /// Returns the parent of state `at` and the step from there. `at` may be a reserved number that no state has yet.
     pub fn link_of(&self, at: u32) -> (u32, u32) {
         let via = self.vias.as_ref().map_or(0, |vias| vias.get(at).load(Ordering::Relaxed));
         (self.parents.get(at).load(Ordering::Relaxed), via)

@@ -101,7 +101,7 @@ pub const PANIC: &str = "the model's code does not panic";
 pub struct Spilled {
     /// Number of times that the table of known states was written to disk.
     pub runs: u64,
-    /// Number of fingerprints written. Merging runs does not count again.
+    /// Number of fingerprints written to disk, without those that are written again when files are merged.
     pub fingerprints: u64,
     /// Bytes written.
     pub written: u64,
@@ -119,7 +119,7 @@ pub struct Distribution {
     pub split_depth: Option<u32>,
     /// Statistics for each level after [`Distribution::split_depth`].
     pub levels: Vec<SharedLevel>,
-    /// Number of fingerprints that were sent to their owner.
+    /// Number of fingerprints that were sent to another process, to ask whether their states are new.
     pub queries: u64,
     /// Bytes sent between processes, including timely's overhead.
     pub bytes: u64,
@@ -193,7 +193,7 @@ impl<S: System> Report<S> {
         self.limit.is_none()
     }
 
-    /// Returns the discovery for a property, if there is one.
+    /// Returns the counterexample of an `always` property or the example of a `sometimes` property, if one was found.
     pub fn discovery(&self, property: &str) -> Option<&Discovery<S>> {
         self.discoveries.iter().find(|discovery| discovery.property == property)
     }

@@ -41,7 +41,7 @@ pub(crate) struct Search<'a, const W: usize> {
     pub records: Records<W>,
     pub workers: Vec<Worker<'a, W>>,
     pub frontier: Vec<Range<u32>>,
-    /// Ranges of all states, in exact mode.
+    /// Ranges of the numbers of all states found so far. Only kept in exact mode.
     pub all: Vec<Range<u32>>,
     pub depth: u32,
     pub levels: Vec<Depth>,
@@ -51,26 +51,26 @@ pub(crate) struct Search<'a, const W: usize> {
     pub found: Vec<Option<LastStep>>,
     pub panic: Option<(LastStep, String)>,
     pub reported: u32,
-    /// Findings in the initial state, as a bit set of properties.
+    /// Bit set of the properties that the initial state violates or reaches.
     pub initial: u32,
     /// Number of states and steps before the current level.
     pub level_before: (u64, u64),
     /// Time of the last checkpoint, or of the start if there is none.
     pub last_checkpoint: Instant,
-    /// Number of words in the table that are not states of this process, minus the number of states of this process
-    /// that have no word in the table (modulo 2^64).
+    /// Correction to add to this process's state count to get the number of used slots (words) in the table of known
+    /// states. It can be negative (modulo 2^64), such as after states were moved to disk.
     ///
-    /// Other words are fingerprints that were looked up for or by other processes, and deferred states that may be on
-    /// disk.
+    /// Slots are also used by fingerprints that were looked up for or by other processes, and by states that still have
+    /// to be compared with those on disk.
     pub other_words: AtomicU64,
     /// Files on disk, if spilling is enabled.
     pub files: Option<Files>,
     /// Progress of the other processes, as of the last synchronization.
     pub others: Others,
     pub limit: Option<Limit>,
-    /// True if states were lost because there were no numbers left.
+    /// True if states were lost because the search ran out of 32-bit state numbers.
     pub is_full: bool,
-    /// Deferred states below this number were already compared with the disk.
+    /// States below this number were already compared with the fingerprints on disk, to see whether they are new.
     pub resolved_to: u32,
     pub peak_bytes: usize,
     /// Memory of all thread caches, as of the last pause.
@@ -154,7 +154,7 @@ impl<'a, const W: usize> Search<'a, W> {
         if let Some(directory) = self.settings.checkpoint.as_ref().filter(|_| self.limit.is_some()) {
             self.save(&directory.0, &left)?;
         }
-        // Findings in an unfinished level count too.
+        // Properties that were violated or reached in an unfinished level are reported too.
         self.resolve()?;
         self.collect();
         self.report()

@@ -71,8 +71,8 @@ pub trait System: Sync {
             .collect()
     }
 
-    /// Returns whether [`ActorModel::within_boundary`] can reject a state. If it cannot, the explorer builds no
-    /// states to ask.
+    /// Returns whether [`ActorModel::within_boundary`] can reject a state. If not, the explorer never calls it, and
+    /// saves building whole states for it.
     fn has_boundary(&self) -> bool {
         true
     }
@@ -117,9 +117,9 @@ pub trait System: Sync {
         may
     }
 
-    /// Returns a number that stands for what this step of an actor reveals to the whole system, or `None`.
+    /// Returns a number that encodes a fact about this step that budgets depend on, or `None` if there is none.
     ///
-    /// [`System::record_observation`] then updates `spent` with it. By default, steps reveal nothing.
+    /// [`System::record_observation`] then stores it in the budget counters `spent`. By default, it is `None`.
     fn observation(&self, _before: &State<Self>, _after: &State<Self>) -> Option<u32>
     where
         Self: Sized,
@@ -130,7 +130,8 @@ pub trait System: Sync {
     /// Updates `spent` after a step for which [`System::observation`] returned a number.
     fn record_observation(&self, _news: u32, _spent: &mut [u32]) {}
 
-    /// Returns `spent` with all actors renamed. By default it is unchanged, which is correct if it refers to no actor.
+    /// Returns the budget counters `spent` with all actors renamed. By default they are unchanged, which is correct if
+    /// they refer to no actor.
     fn permute_spent(&self, spent: &[u32], _by: &Permutation) -> Vec<u32> {
         spent.to_vec()
     }
@@ -226,7 +227,7 @@ pub trait System: Sync {
         history.clone()
     }
 
-    /// Tests the system before an exploration. An error ends it.
+    /// Tests the system before an exploration. If this returns an error, the exploration does not start.
     ///
     /// # Errors
     ///

@@ -69,7 +69,7 @@ impl Machine<'_> {
             let inbox = from.list(Reader::u32)?;
             self.cells.number_from(number);
             if self.cell(local, &inbox) != number {
-                return Err(io::Error::other("a cell has an unexpected number"));
+                return Err(io::Error::other("an actor state and inbox was restored under another id"));
             }
         }
         self.cells.number_from(counts[3]);

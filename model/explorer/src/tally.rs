@@ -39,14 +39,15 @@ impl Tally {
         *taken = taken.wrapping_add(1);
     }
 
-    /// Subtracts a step that a summary counts, but that cannot be taken. The summary may be counted later, so counters
-    /// wrap around.
+    /// Subtracts a step that is included in precomputed counts (a `Summary`), but cannot be taken in this state. These
+    /// counts may be added later, so counters wrap around.
     pub fn uncount_step(&mut self, kind: u8) {
         let taken = &mut self.taken[usize::from(kind)];
         *taken = taken.wrapping_sub(1);
     }
 
-    /// Counts a summary this many times. `listed` returns whether the budget for a cause has a unit left.
+    /// Adds the action counts of `summary`, multiplied by `times`. `listed` returns whether the budgets still allow an
+    /// action with a given cause.
     pub fn count(&mut self, summary: &Summary, times: u64, listed: impl Fn(Option<u8>) -> bool) {
         self.generated += times * u64::from(summary.self_loops);
         for &(kind, count) in &summary.unconditional {

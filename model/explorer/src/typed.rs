@@ -1,4 +1,4 @@
-//! The values behind the numbers, and the model's code.
+//! The actor states, messages and histories that the search knows only by number, and the calls to the model's code.
 //!
 //! The tables know an actor state, a message or a history only by its number. This module stores the values, runs the
 //! model's code on them, and turns the results into numbers again. Nothing else in the search is generic over the

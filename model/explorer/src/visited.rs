@@ -83,7 +83,7 @@ impl Visited {
                 }
             }
             at = if at + 1 == self.buckets.len() { 0 } else { at + 1 };
-            assert!(at != home, "the table is full: it must grow earlier");
+            assert!(at != home, "bug: the table of known states filled up before it was grown");
         }
     }
 

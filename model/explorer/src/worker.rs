@@ -24,7 +24,7 @@ use crate::tally::Tally;
 
 /// Number of queued candidates at which a thread looks them up in the table of known states.
 const BATCH: usize = 256;
-/// Number of states whose cells are looked up together.
+/// Number of states that are expanded as one batch, so that their cache misses overlap.
 const BLOCK: u32 = 16;
 
 /// Data that all threads share while they expand one level.
@@ -32,7 +32,7 @@ pub(crate) struct Level<'a, const W: usize> {
     pub machine: Machine<'a>,
     pub known: Known<'a, W>,
     pub has_boundary: bool,
-    /// Properties with a finding in an earlier level, as a bit set.
+    /// Bit set of the properties that were already violated or reached in an earlier level.
     pub reported: u32,
     /// Ranges of states to expand.
     pub units: &'a [Range<u32>],
@@ -49,8 +49,8 @@ pub(crate) struct Level<'a, const W: usize> {
     pub generated: &'a AtomicU64,
     /// Set when there are no state numbers left.
     pub is_full: &'a AtomicBool,
-    /// Number of words in the table that are not states of this process, minus the number of states of this process
-    /// that have no word in the table.
+    /// Correction to add to `claimed` to get the number of used slots in the table of known states. See
+    /// `Search::other_words`.
     pub other_words: &'a AtomicU64,
     /// True if a state that is not in the table may be on disk. It is then counted and checked later.
     pub defers: bool,
@@ -76,10 +76,10 @@ pub(crate) struct Worker<'m, const W: usize> {
     cache: ThreadCache<'m>,
     judge: Judge<'m>,
     orbit: OrbitFingerprints,
-    /// Number of visits to rows with each summary.
+    /// Number of times that the action counts of each `Summary` still have to be added to the statistics.
     visits: Vec<u64>,
     pub tally: Tally,
-    /// Finding with the lowest fingerprint in this level, for each property.
+    /// Step in this level that violates or reaches each property. Of several, the one with the lowest fingerprint.
     pub found: Vec<Option<LastStep>>,
     /// Step at which the model's code panicked, and the panic message.
     pub panic: Option<(LastStep, String)>,
@@ -112,7 +112,8 @@ impl<'m, const W: usize> Worker<'m, W> {
         }
     }
 
-    /// Returns the findings in the initial state, or `None` if it is outside the model's boundary.
+    /// Returns the properties that the initial state violates or reaches, as a bit set, or `None` if the state is
+    /// outside the model's boundary.
     ///
     /// A panic in a property is an error here, because there is no path to report.
     pub fn judge_initial(&mut self, machine: Machine, state: &[u32], has_boundary: bool) -> Option<u32> {
@@ -282,7 +283,7 @@ impl<'m, const W: usize> Worker<'m, W> {
         self.visits[summary] += 1;
     }
 
-    /// Adds the counts that are the same for every visit of a row.
+    /// Adds the action counts of each `Summary` to the statistics, multiplied by its `visits`, and resets `visits`.
     fn count_visits(&mut self, level: &Level<W>) {
         for (number, visits) in (0..).zip(&mut self.visits) {
             let visits = std::mem::take(visits);
@@ -293,7 +294,7 @@ impl<'m, const W: usize> Worker<'m, W> {
         level.generated.fetch_add(std::mem::take(&mut self.tally.generated), Ordering::Relaxed);
     }
 
-    /// Adds the counts that depend on the budgets left, and records a panic if there is one.
+    /// Counts the actor's actions, given the budgets left in state `from`. Records a panic if one of them panics.
     #[cold]
     fn count_special(&mut self, machine: Machine, from: &Source<W>, actor: usize, summary: u32) {
         let global = from.state[machine.actors];
@@ -306,7 +307,7 @@ impl<'m, const W: usize> Worker<'m, W> {
         }
     }
 
-    /// Takes a step that changes more than its own cell. Computes the next state and its fingerprint.
+    /// Takes a step that affects more than its actor's state and inbox. Computes the next state and its fingerprint.
     #[inline]
     fn take_step(&mut self, level: &Level<W>, from: &Source<W>, via: StepId, step: Step, may_crash: bool) {
         let machine = level.machine;
@@ -339,7 +340,7 @@ impl<'m, const W: usize> Worker<'m, W> {
         self.queue_candidate(level, candidate, findings, from.state);
     }
 
-    /// Counts a step, records its findings, and queues the next state for lookup.
+    /// Counts a step, records the properties that it violates or reaches, and queues the next state for lookup.
     #[inline]
     fn queue_candidate(
         &mut self,
@@ -362,7 +363,7 @@ impl<'m, const W: usize> Worker<'m, W> {
         }
     }
 
-    /// Takes the steps that lose undeliverable messages.
+    /// Takes the steps in which the network loses a message to an actor that does not exist.
     #[cold]
     fn lose_undeliverable(&mut self, level: &Level<W>, state: &State<W>, fingerprint: u64, parent: u32) {
         let machine = level.machine;
@@ -493,7 +494,7 @@ impl<'m, const W: usize> Worker<'m, W> {
 
     #[cold]
     fn record_discovery(&mut self, level: &Level<W>, findings: u32, candidate: &Candidate<W>) {
-        // stateright does not take steps out of the boundary, so they have no findings.
+        // stateright takes no step that leaves the model's boundary, so such a step must not be reported.
         if level.has_boundary {
             let within = self.judge.is_within(&candidate.state[..=level.machine.actors]);
             self.record_judge_panic(candidate);

@@ -38,7 +38,7 @@ pub struct State {
     pub proposal: Option<Proposal>,
     /// Promises received as a leader, each with the last accepted vote.
     pub promises: BTreeMap<Id, Option<Vote>>,
-    /// Servers that accepted the proposal, as a leader.
+    /// Servers that accepted the proposal that this server made as leader.
     pub accepts: BTreeSet<Id>,
     /// Proposal that this server accepted last, with its ballot.
     pub accepted: Option<Vote>,

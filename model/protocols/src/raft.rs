@@ -52,11 +52,11 @@ pub struct State {
     pub role: Role,
     /// Leader of the current term, if known.
     pub leader: Option<Id>,
-    /// Servers that voted for this one, as a candidate.
+    /// Servers that voted for this server when it was a candidate.
     pub votes: BTreeSet<Id>,
-    /// Number of entries sent to each server, as a leader.
+    /// Number of entries sent to each server. Only used by a leader.
     pub sent_length: PerServer,
-    /// Number of entries that each server has acknowledged, as a leader.
+    /// Number of entries that each server has acknowledged. Only used by a leader.
     pub acked_length: PerServer,
     /// Payloads delivered to the application.
     pub delivered: Vec<Payload>,

@@ -23,7 +23,7 @@ use stateright::actor::{Actor, ActorModel, Id, LossyNetwork, Network, Out, model
 pub struct Config {
     /// Number of values to send: 1, 2, and so on.
     pub values: u64,
-    /// Maximum number of messages in flight within the boundary.
+    /// Maximum number of messages in flight. States with more are not explored.
     pub in_flight_max: usize,
 }
 

@@ -63,7 +63,8 @@ pub struct Server {
     is_slow: bool,
     /// Writes that survive a crash. The library reads a storage in memory, which has all of them.
     disk: Vec<Write>,
-    /// Writes that a crash would lose: number, write, messages that have to wait for it, and a text of both for the view.
+    /// Writes that a crash would lose. Each has the number of its `Ready`, the write, the messages that must wait for
+    /// it, and a description of write and messages for `View`.
     unsynced: VecDeque<(u64, Write, Vec<Message>, String)>,
     outbox: Vec<Message>,
 }
@@ -72,7 +73,7 @@ impl Server {
     /// Starts server `id` in a cluster of these voters.
     pub fn start(id: u64, voters: &'static [u64], config: &Config, is_slow: bool) -> Server {
         let first: Write = Rc::new(|core| core.set_conf_state((voters.to_vec(), Vec::new()).into()));
-        // The explorer decides when timers fire. A range of one value keeps the library from drawing timeouts.
+        // The explorer decides when timers fire. A range of one value keeps election timeouts from being random.
         let config = Config { id, max_election_tick: config.election_tick + 1, ..config.clone() };
         Server::run(config, vec![first], is_slow)
     }

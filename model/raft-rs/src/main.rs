@@ -15,9 +15,9 @@ struct Check {
     heartbeats: u32,
     restarts: u32,
     compactions: u32,
-    /// Servers that are added or removed.
+    /// Maximum number of membership changes in one execution.
     changes: u32,
-    /// Ends of the leader's lease, at any server.
+    /// Maximum number of times that the leader's lease expires, counted over all servers.
     lease_ends: u32,
     /// Voters at the start.
     voters: &'static [u64],
@@ -43,7 +43,7 @@ fn checks() -> Vec<Check> {
 fn run(check: Check) -> Verdict {
     let config = Config { pre_vote: check.pre_vote, check_quorum: check.lease_ends > 0, ..Config::default() };
     let (voters, is_slow) = (check.voters, check.is_slow);
-    // For the regression tests.
+    // Settings as source code, for the generated regression tests.
     let flags = format!("pre_vote: {}, check_quorum: {}", config.pre_vote, config.check_quorum);
     let imports = format!(
         "use explore_raft_rs::{{Input::*, Server}};\nuse raft::Config;\n\n\

@@ -37,11 +37,11 @@ pub struct ServerActor {
     way: Option<Weakening>,
     /// The only step property to check, or `None` to check all.
     focus: Option<&'static Property>,
-    /// True if endless growth is a violation, as only a search needs.
+    /// True to report a term, log or other number that grows without end, which would keep a search from finishing.
     reports_growth: bool,
     /// State in which the server starts. `None` for a new server with an empty disk.
     start: Option<Box<Server>>,
-    /// Indexes of the commands that a client may know of when it reads. A client can also know of none.
+    /// Values to try for `Tick::Read`, besides 0: the log index of the last command acknowledged before the read.
     known: RangeInclusive<u64>,
 }
 
@@ -55,8 +55,8 @@ pub struct StepOutput {
 }
 
 impl ServerActor {
-    /// Creates the actor for server `id`. `way` weakens it, if given. If `focus` is given, it is the only property that
-    /// is checked after each step.
+    /// Creates the actor for server `id`. `way` is a deliberate defect: a disabled rule or a host bug. If `focus` is
+    /// given, it is the only property that is checked after each step.
     pub fn new(
         id: NodeId,
         bounds: &Bounds,
@@ -243,7 +243,8 @@ impl ServerActor {
         // The election that a transfer starts needs a term within the bounds.
         let may_transfer = has_term && self.bounds.max_transfers > 0;
         let transfers = self.bounds.ids().filter(|_| may_transfer).map(Tick::Transfer);
-        // The budgets allow only the read that matches what clients know at the time.
+        // Offer one read for each index that could be the last acknowledged one. `budgets.rs` allows only the read with
+        // the true index.
         let may_read = self.bounds.max_reads > 0;
         let known = std::iter::once(0).chain(self.known.clone()).filter(|_| may_read);
         let reads = known.map(|known| Tick::Read(Index(known)));
@@ -271,8 +272,8 @@ impl ServerActor {
         entries.iter().enumerate().filter(is_first).map(|(_, entry)| entry.id.index).collect()
     }
 
-    /// Returns the configuration changes that a leader would accept now. In an unreduced world, operators also request
-    /// others, from any server.
+    /// Returns the configuration changes that a leader would accept now. With `bounds.unreduced`, also returns those
+    /// that the server would refuse, even if it is not the leader.
     ///
     /// A removed server rejoins only in an unreduced world. The leader starts with fresh progress for it, and old
     /// replies that count as dead can take effect again (see `dead.rs`).
@@ -354,7 +355,8 @@ fn fault_of(bug: HostBug, server: &Server) -> Option<Fault> {
     possible.then_some(fault)
 }
 
-/// Maximum number of inputs and batches for one event. A correct core needs one of each for each write.
+/// Maximum number of core inputs and disk batches that one event may cause before it counts as an endless loop. A
+/// correct core needs one of each for each write.
 const PARTS_MAX: u32 = 100;
 
 /// A step in progress.
@@ -362,9 +364,9 @@ struct Step<'a> {
     actor: &'a ServerActor,
     server: Server,
     done: StepOutput,
-    /// Number of inputs for the core, and of batches for the disk.
+    /// Number of core inputs plus disk batches in this step so far, counted to detect an endless loop.
     parts: u32,
-    /// First property of the interface that a step of the core violated.
+    /// First violation found during this step: a broken contract between core and host, or endless growth.
     broken: Option<StepViolation>,
 }
 
@@ -394,11 +396,11 @@ impl Step<'_> {
             self.server.clock.sampled = self.server.clock.now;
         }
         self.start_write();
-        // Real hosts know the state of the disk only from the queue.
+        // The queue must agree with `writing`: real servers rely on it alone to know whether the disk is busy.
         let Server { queue, writing, .. } = &self.server;
         let is_busy = queue.is_writing() || queue.waiting().is_some();
         assert_eq!(is_busy, writing.is_some(), "the disk queue is wrong about whether the disk is busy");
-        // Recording this once per event is enough: no single event both elects a leader and deposes it.
+        // Recording leadership once per event is enough: no single event both elects a leader and deposes it.
         self.server.note_leadership();
     }
 
@@ -616,8 +618,8 @@ impl Step<'_> {
         }
     }
 
-    /// Counts a part of this event. Returns whether there were so many that only an endless repetition can explain it,
-    /// which is then a violation of [`NO_GROWTH`](property::NO_GROWTH).
+    /// Counts one more core input or disk batch for this event. Returns whether there were so many that only an endless
+    /// repetition can explain it, which is then a violation of [`NO_GROWTH`](property::NO_GROWTH).
     fn goes_on_for_ever(&mut self, what: &dyn fmt::Debug) -> bool {
         self.parts += 1;
         if self.parts > PARTS_MAX {
@@ -685,7 +687,7 @@ impl Step<'_> {
         }
     }
 
-    /// Releases the effects that a host bug does not hold back until the disk has synced.
+    /// Sends messages or confirms writes before the disk has synced, if `bug` makes that mistake.
     fn release_early(&mut self, bug: HostBug, effects: Effects) {
         let is_confirmed = bug.confirms_early(effects.writes());
         let Ok(outbox) = effects.persist(|_| Ok::<(), Infallible>(()));
@@ -716,7 +718,7 @@ impl Step<'_> {
             let before = self.server.disk.clone();
             self.server.disk.apply(&write);
             if self.server.disk == before && self.actor.bug().is_none() {
-                self.report_growth(format!("{} writes again what its disk has: {write}", self.server.raft));
+                self.report_growth(format!("{} rewrites data already on disk: {write}", self.server.raft));
             }
             self.done.written.push(write);
         }
@@ -779,7 +781,7 @@ pub fn actor_id(node: NodeId) -> Id {
 }
 
 impl ServerActor {
-    /// Handles an event in stateright's terms.
+    /// Handles an event, and passes the resulting messages, timers and possible faults to stateright through `out`.
     ///
     /// Sets timers and choices only when they change, and touches the state only when it changes. The checker can
     /// then recognise an event without effect.

@@ -27,11 +27,11 @@ use crate::event::{Action, Fault, Tick};
 use crate::meters::Kind;
 use crate::server::Server;
 
-/// Function that returns the maximum number of times that a cause may happen.
+/// Function that returns the maximum number of times that one kind of action, such as a crash, may happen.
 type Limit = fn(&Bounds) -> u32;
 
-/// Causes that are only counted, each with its limit. A cause's position in this list is also the position of its
-/// counter in the budgets.
+/// Kinds of actions that are limited by a plain counter, each with its limit. A kind's position in this list is also
+/// the position of its counter in the budgets.
 const COUNTED: [(Kind, Limit); 11] = [
     (Kind::Timeout, |bounds| bounds.max_timeouts.unwrap_or(0)),
     (Kind::Propose, |bounds| bounds.max_proposals),
@@ -47,20 +47,21 @@ const COUNTED: [(Kind, Limit); 11] = [
 ];
 const FAULTS: usize = 5;
 const READS: usize = 7;
-/// Position, in the budgets, of the index of the last command that a client may have been told of.
+/// Slot of `spent` that holds the log index of the last command that may have been acknowledged to a client.
 const ACKNOWLEDGED: usize = COUNTED.len();
-/// Position of the first clock, that of `n1`. As a cause, these positions mean that a clock advances.
+/// Slot of `spent` that holds the clock of `n1`. The other clocks follow. `cause` returns a clock's slot for its tick.
 const CLOCKS: usize = ACKNOWLEDGED + 1;
 /// Maximum number of servers.
 const SERVERS_MAX: usize = 9;
-/// First of the causes that pause a server and stop its clock, one per server.
+/// Base of the codes for pauses: `cause` returns `PAUSES + i` if server `i` (from 0) is paused and its clock stops.
 const PAUSES: usize = CLOCKS + SERVERS_MAX;
-/// First of the causes for reads, one per index that the client may know.
+/// Base of the codes for reads: `cause` returns `READS_KNOWING + i` if `i` is the last index acknowledged before a
+/// read.
 const READS_KNOWING: usize = PAUSES + SERVERS_MAX;
 /// Reading of a stopped clock.
 const STOPPED: u32 = u32::MAX;
 
-/// Returns the limit of each number in the budgets, by position.
+/// Returns the maximum of each counter (timeouts, crashes and so on) and of each clock, in the order of `spent`.
 pub(crate) fn limits(bounds: &Bounds) -> Vec<u32> {
     let mut limits: Vec<u32> = COUNTED.iter().map(|(_, limit)| limit(bounds)).collect();
     limits.push(0);
@@ -68,7 +69,7 @@ pub(crate) fn limits(bounds: &Bounds) -> Vec<u32> {
     limits
 }
 
-/// Returns the cause that an action is charged to, or `None` if the action is free.
+/// Returns the code that tells `spend` which limit an action counts against, or `None` if it is not limited.
 ///
 /// Election timeouts without a limit are not counted, because the count would only make equal states differ.
 pub(crate) fn cause(bounds: &Bounds, action: &Action) -> Option<usize> {
@@ -85,7 +86,7 @@ pub(crate) fn cause(bounds: &Bounds, action: &Action) -> Option<usize> {
     }
 }
 
-/// Charges `cause` once if the limits allow it. Returns whether they do.
+/// Counts one action with the code `cause` in `spent`, if the limits allow it. Returns whether they do.
 pub(crate) fn spend(limits: &[u32], skew: u32, cause: usize, spent: &mut [u32]) -> bool {
     match cause {
         READS_KNOWING.. => {

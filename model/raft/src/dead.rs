@@ -42,7 +42,7 @@ pub fn is_dead(server: &Server, from: NodeId, message: &Message) -> bool {
                     && (!granted
                         || !matches!(receiver.role(), Role::Candidate { votes } if !votes.contains(&from)))
         }
-        // A server may start several pre-votes in one term.
+        // A granted pre-vote stays useful for the whole term: the server may start another pre-vote in it.
         Body::PreVoteReply { asked, granted } => !granted || *asked < ours.min(server.disk.term),
         // The follower's progress in receiving a snapshot may go back. The reply is dead once the follower has the
         // whole snapshot, or the leader has a newer one.
@@ -67,7 +67,7 @@ fn awaits(leader: &Raft, peer: NodeId, answered: Round) -> bool {
     })
 }
 
-/// Returns whether [`is_dead`] is correct in a world that is weakened in this way.
+/// Returns whether [`is_dead`] is correct if the servers have the defect `way`: a disabled rule or a host bug.
 pub fn is_sound_for(way: Option<Weakening>) -> bool {
     match way {
         None => true,
@@ -96,7 +96,7 @@ pub fn is_sound_for(way: Option<Weakening>) -> bool {
                 // The leader forgets what was acknowledged. Its state may then fail its own assertions, and any
                 // message, dead or not, makes it panic.
                 | HostBug::RewriteAfterError
-                // Any message makes the host read its clock again.
+                // With this bug, even an ignored message has an effect: the host reads its clock again.
                 | HostBug::NowSampledBeforeReceive
                 // The host remembers whether the *last* message replaced entries, and a dead message overwrites that.
                 | HostBug::TruncateAppendTorn

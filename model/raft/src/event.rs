@@ -31,8 +31,8 @@ pub enum Tick {
     Heartbeat,
     /// The retry timer fires.
     Retry,
-    /// The retry timer fires, and the leader has entries for a follower that it has not sent yet. Free of charge: this
-    /// core sends entries at once, but a correct leader may also wait for its timer.
+    /// The retry timer fires, and the leader has entries for a follower that it has not sent yet. Does not count
+    /// against `max_retries`: this core sends entries at once, but a correct leader may also wait for its timer.
     RetryUnsent,
     /// The leader-contact timer fires: no message from the leader for the minimum election timeout.
     Contact,

@@ -10,7 +10,7 @@ use crate::bounds::{Bounds, Disk, NetworkKind};
 use crate::event::{Action, Fault, Tick};
 use crate::property::COUNT;
 
-/// Kinds of actions, by which budgets and coverage count them.
+/// Kinds of actions. A search counts actions by kind, to enforce its bounds and to report coverage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     /// A message arrives.
@@ -65,7 +65,7 @@ pub struct Counters {
     stopped: AtomicBool,
 }
 
-/// Depth of something that has not happened.
+/// Placeholder for the search depth of a violation or witness that has not been found.
 const NEVER: u32 = u32::MAX;
 
 impl Kind {

@@ -32,7 +32,7 @@ pub struct Property {
     pub check: Check,
 }
 
-/// The function that checks a property, by what it reads.
+/// The function that checks a property. The variants differ in the input that the function needs.
 #[derive(Clone, Copy, Debug)]
 pub enum Check {
     /// Reads one server at a time.
@@ -49,20 +49,21 @@ pub enum Check {
     Core(fn(&CoreStep) -> Verdict),
     /// Holds if the core did not panic.
     NoPanic,
-    /// Holds if the server's numbers stay within the bounds of the search.
+    /// Holds if the server's term, log length and heartbeat rounds stay within the bounds of the search.
     NoGrowth,
-    /// Runs a schedule from the current state and checks the servers afterwards: bounded liveness.
+    /// Runs the cluster from the current state for a fixed time, and checks that it made progress: bounded liveness.
     Liveness(&'static Schedule),
 }
 
 /// Name of the property that a panic in the core violates.
 pub const NO_PANIC: &str = "no panic";
 
-/// Name of the property that a server violates if it grows without end. Then no search of its world would end. The
-/// verdict is INCOMPLETE, not VIOLATED: Raft does not forbid it.
+/// Name of the property that a server violates if, for example, its term or log grows without end. Then no search of
+/// its world would end. The verdict is INCOMPLETE, not VIOLATED: Raft does not forbid it.
 pub const NO_GROWTH: &str = "growth is bounded";
 
-/// Properties of every world: the five of Figure 3, then the invariants that they follow from.
+/// Properties that apply to every search: the five of Figure 3 in the Raft paper, then the invariants that they follow
+/// from.
 pub const PROPERTIES: &[Property] = &[
     Property {
         name: "Election Safety",
@@ -264,7 +265,7 @@ impl Property {
         Property::all().find(|property| property.name == name)
     }
 
-    /// Returns all properties: of every world, liveness, membership, compaction, and sessions.
+    /// Returns all properties: the general ones, then those for liveness, membership, compaction, and sessions.
     pub fn all() -> impl Iterator<Item = &'static Property> + Clone {
         PROPERTIES.iter().chain(LIVENESS).chain(MEMBERSHIP).chain(COMPACTION).chain(SESSIONS)
     }

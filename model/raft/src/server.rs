@@ -23,13 +23,13 @@ pub struct Server {
     pub disk: Durable,
     /// Batch that the disk is writing. Always `None` on an atomic disk.
     pub writing: Option<Effects>,
-    /// Effects that wait for the next batch, in the queue of real servers.
+    /// Effects that wait for the next batch of disk writes. Real servers use the same queue type.
     pub queue: DiskQueue,
     /// Index of the last entry applied since the process started.
     pub applied: Index,
     /// State machine. Absent unless clients may retry commands ([`Bounds::max_resends`](crate::Bounds::max_resends)).
     pub machine: Option<StateMachine>,
-    /// Ghost variables.
+    /// History recorded only for checking properties, such as the terms in which the server led.
     pub ghosts: Ghosts,
     /// Request that a host bug handles in two steps: a vote that is checked but not yet granted, or a replacement of
     /// entries that the disk has not finished.
@@ -56,7 +56,7 @@ pub struct Clock {
     pub stopped: bool,
 }
 
-/// A read that returned less than its client already knew when it sent the read.
+/// A read whose answer missed a command that had been acknowledged before the read was sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct StaleRead {
     /// Index of the last command that had been acknowledged to a client.
@@ -124,14 +124,15 @@ pub struct Observed<'a> {
     pub raft: &'a Raft,
     /// Contents of the disk.
     pub disk: &'a Durable,
-    /// Ghost variables. Their lists `applied` and `committed_in` start with the first entry after index `after`.
+    /// History recorded only for checking properties (ghost variables). The lists `applied` and `committed_in` start
+    /// with the first entry after index `after`.
     pub ghosts: &'a Ghosts,
     /// Index of the last entry that the state machine has applied (lastApplied).
     pub applied: Index,
     /// State machine of the model. `None` if clients never retry commands, and for journals of real processes.
     pub machine: Option<&'a StateMachine>,
-    /// Index before the first entry of the window, or 0 to read everything. Otherwise it is at least the base of the
-    /// log. Servers that are judged together share the same window.
+    /// Log index after which properties read entries. Either 0, to read all, or at least the last compacted index.
+    /// Servers that are checked together have the same value.
     pub after: Index,
     /// True if the disk has nothing left to write.
     pub is_synced: bool,

@@ -34,7 +34,7 @@ pub struct StateMachine {
     fails: bool,
 }
 
-/// Client, identified by its first command: the server to which it sent that command, and the number.
+/// Client, identified by its first command: the server that got it, and its number among that server's proposals.
 pub(crate) type Client = (NodeId, u64);
 
 /// Maximum number of open sessions.
@@ -86,7 +86,7 @@ impl StateMachine {
                 self.sessions.open(at);
                 return;
             }
-            // A search that continues a running cluster ignores the commands of that cluster's clients.
+            // Skip configurations, and real clients' commands, which occur if a search starts from a recorded run.
             Payload::Command(_) | Payload::Membership(_) => return,
         };
         if std::mem::take(&mut self.fails) {
@@ -115,7 +115,7 @@ impl StateMachine {
     }
 
     /// Returns the open sessions among those that were opened up to index `end`. `None` before the first command, and
-    /// after a host bug has lost the table, which clients notice later.
+    /// after a host bug has lost the session table.
     pub(crate) fn open_sessions(&self, end: Index) -> Option<Vec<SessionId>> {
         let all = (1..=end.0).map(|at| SessionId(Index(at)));
         (!self.clients.is_empty()).then(|| all.filter(|session| self.sessions.is_open(*session)).collect())

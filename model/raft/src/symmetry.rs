@@ -31,7 +31,7 @@ pub struct Renaming {
     configs: Arc<[[Arc<Config>; 2]]>,
 }
 
-/// Returns whether servers are interchangeable in a world that is weakened in this way.
+/// Returns whether servers are interchangeable if they have the defect `way`: a disabled rule or a host bug.
 ///
 /// They always are so far, because every weakening affects all servers alike. One that singles out a server must
 /// return `false` here.
@@ -117,7 +117,7 @@ impl Renaming {
         }
     }
 
-    /// Returns an armed event with its names replaced.
+    /// Returns `tick` with the server names in it replaced.
     #[must_use]
     pub fn tick(&self, tick: Tick) -> Tick {
         match tick {

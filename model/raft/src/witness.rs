@@ -21,7 +21,7 @@ pub struct Witness {
     pub seen: Seen,
 }
 
-/// The function that recognises a witness, by what it reads.
+/// The function that recognises a situation that a search must reach. The variants differ in the function's input.
 #[derive(Clone, Copy, Debug)]
 pub enum Seen {
     /// Reads one server after the step.
@@ -32,7 +32,7 @@ pub enum Seen {
     All(fn(&[&Server]) -> bool),
 }
 
-/// All witnesses. Each check selects its own.
+/// All witnesses: situations that a search must reach to be meaningful. Each check selects its own.
 pub const WITNESSES: &[Witness] = &[
     Witness { name: "a leader was elected", seen: Seen::One(|server| server.raft.is_leader()) },
     Witness { name: "two servers campaigned in the same term", seen: Seen::All(split) },
@@ -458,7 +458,8 @@ fn committed_an_older_term(was: &Server, is: &Server) -> bool {
     is.raft.is_leader() && newly.iter().any(|entry| entry.id.term < is.raft.term())
 }
 
-/// Returns whether the server restarted. Only a restart loses a role within a term, or what was only in memory.
+/// Returns whether the server restarted. Infers this from what it lost: unsynced writes, its commitIndex, its term, or
+/// its leadership without a new term.
 fn restarted(was: &Server, is: &Server) -> bool {
     let same_term = is.raft.term() <= was.raft.term();
     // A leader may also step down by itself: with check-quorum, or after it committed its own removal.

@@ -32,7 +32,7 @@ use crate::witness::Witness;
 /// The world to search, and what to look for.
 #[derive(Clone, Debug)]
 pub struct Setup {
-    /// Size of the world.
+    /// Limits of the search: servers, terms, crashes and so on.
     pub bounds: Bounds,
     /// Deliberate defect of all servers. `None` if they are correct.
     pub weakening: Option<Weakening>,
@@ -41,7 +41,7 @@ pub struct Setup {
     /// Properties of [`LIVENESS`](crate::LIVENESS) to check in addition. Their schedules refer to servers by name, so
     /// they disable symmetry reduction.
     pub liveness: Vec<&'static Property>,
-    /// Witnesses to look for.
+    /// Situations that the search must reach to be meaningful, such as a truncated entry.
     pub witnesses: Vec<&'static Witness>,
     /// Whether to remove messages that can never have an effect again.
     pub remove_dead: bool,
@@ -63,7 +63,7 @@ pub struct Setup {
 pub struct RaftModel {
     pub(crate) inner: ActorModel<ServerActor>,
     pub(crate) setup: Arc<Setup>,
-    /// Limit of each number in the budgets.
+    /// Maximum of each counter in `World::spent`, such as the number of crashes.
     pub(crate) limits: Arc<[u32]>,
     meters: Arc<Counters>,
     pictures: Option<Pictures>,
@@ -82,7 +82,7 @@ pub struct Pictures {
 #[derive(Clone)]
 pub struct World {
     inner: ActorModelState<ServerActor>,
-    /// Budgets used so far (see `budgets.rs`).
+    /// Counters of the limited events so far, such as crashes and proposals (see `budgets.rs`).
     spent: Box<[u32]>,
     /// Number of steps on the path by which the search reached this state. Not part of the state.
     depth: u32,
@@ -104,7 +104,7 @@ impl Setup {
         }
     }
 
-    /// Weakens the world, and checks only one property in it.
+    /// Gives all servers the defect `way` (a disabled rule or a host bug), and checks only the property `focus`.
     #[must_use]
     pub fn weakened(self, way: Weakening, focus: &'static Property) -> Setup {
         let remove_dead = self.remove_dead && dead::is_sound_for(Some(way));
@@ -148,7 +148,7 @@ impl RaftModel {
         let last = setup.start.iter().map(|server| server.raft.log().last().index).max().unwrap_or(Index(0));
         let actors = setup.bounds.ids().map(|id| match start(id) {
             Some(server) => actor(id).starting_as(server.clone(), last),
-            // Servers that continue a recorded run may have long logs.
+            // Do not report endless growth: a search that continues a recorded run may start with long logs.
             None if !setup.start.is_empty() => actor(id),
             None => actor(id).reporting_growth(),
         });
@@ -229,12 +229,12 @@ impl RaftModel {
         })
     }
 
-    /// Returns whether the budgets allow `action`.
+    /// Returns whether `action` stays within the bounds, such as the maximum number of crashes.
     fn affords(&self, world: &World, action: &Action) -> bool {
         self.spends(action, &mut world.spent.clone())
     }
 
-    /// Charges the budgets for `action`. Returns whether they allow it.
+    /// Counts `action` in `spent` if the bounds allow it. Returns whether they do.
     fn spends(&self, action: &Action, spent: &mut [u32]) -> bool {
         let cause = budgets::cause(&self.setup.bounds, action);
         cause.is_none_or(|cause| budgets::spend(&self.limits, self.setup.bounds.max_skew, cause, spent))
@@ -270,7 +270,7 @@ impl Model for RaftModel {
     }
 
     fn actions(&self, world: &World, actions: &mut Vec<Action>) {
-        // A stopped search runs out of actions. The counters record that it is not complete.
+        // End a stopped search by offering no more actions. The counters record that it is incomplete.
         if self.meters.is_stopped() {
             return;
         }
@@ -346,8 +346,8 @@ impl World {
         all
     }
 
-    /// Returns the same world with its servers renamed. Used to check symmetry reduction, which never builds whole
-    /// worlds.
+    /// Returns the same world with its servers renamed. Used to test symmetry reduction, which itself renames only
+    /// parts of a state.
     #[must_use]
     pub fn renamed(&self, renaming: &Renaming) -> World {
         let World { inner, spent, depth } = self;

@@ -1,8 +1,8 @@
 //! Simulated clients. They behave as the real client library does (`raftlab-client`).
 //!
-//! A client sends one request at a time. It follows redirects to the leader, retries within its session under the
-//! same sequence number, and reports an unknown outcome if it cannot find out whether a request took effect. Both
-//! clients follow the same [`Retry`]; here, servers have names instead of addresses, and time is virtual.
+//! A client sends one request at a time. It follows redirects to the leader, retries within its session under the same
+//! sequence number, and reports an unknown outcome if it cannot find out whether a request took effect. Real and
+//! simulated clients follow the same [`Retry`]; here, servers have names instead of addresses, and time is virtual.
 
 use std::collections::BTreeMap;
 
@@ -230,7 +230,7 @@ impl Client {
                 }
             },
         };
-        // A configuration change takes as long as two commands, and no other server is tried meanwhile.
+        // A configuration change or transfer is slow, so one attempt may use the whole timeout of the request.
         let is_change = matches!(request.request, ClientRequest::Change(_) | ClientRequest::Transfer(_));
         let deadline = self.retry.deadline();
         let has_no_other = self.only.is_some() && servers.len() == 1;

@@ -35,10 +35,10 @@ pub enum StartError {
     /// The configuration is invalid.
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// The log was rejected.
+    /// The write-ahead log cannot be opened, for example because it is corrupt.
     #[error(transparent)]
     Log(#[from] OpenError),
-    /// The snapshot was rejected.
+    /// The state machine cannot be restored from the snapshot on disk.
     #[error(transparent)]
     Snapshot(#[from] RestoreError),
     /// The server cannot start while its disk is stalled.
@@ -140,7 +140,7 @@ impl Host {
         Ok(self.node.finish(now, written)?)
     }
 
-    /// Writes to the log outside of any batch. A disk that reported a write too early uses this to catch up.
+    /// Writes to the log outside of any batch. Used to store writes that a faulty disk has already reported as durable.
     ///
     /// # Errors
     ///
@@ -149,7 +149,7 @@ impl Host {
         self.wal.write(writes)
     }
 
-    /// Prepares the next segment of the log a little further, as a real process does when its disk is idle.
+    /// Does one step of preparing the next file of the write-ahead log, as a real process does when its disk is idle.
     ///
     /// # Errors
     ///

@@ -57,7 +57,7 @@ pub trait HostBugs: fmt::Debug + Send + Sync {
     /// Changes an incoming message into what the server mistakes it for.
     fn corrupt_message(&self, _raft: &Raft, _message: &mut Message) {}
 
-    /// Returns whether the message's request is checked now but carried out later.
+    /// Returns whether the server checks this request now but acts on it later, when the check may be out of date.
     fn postpones(&self, _raft: &Raft, _from: NodeId, _message: &Message) -> bool {
         false
     }

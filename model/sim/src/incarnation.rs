@@ -29,7 +29,7 @@ const INBOX_MAX: usize = 8192;
 #[derive(Debug)]
 pub struct Incarnation {
     host: Host,
-    /// True time at which the process started.
+    /// Time at which the process started, on the simulator's clock, not the server's own.
     pub began: Time,
     inbox: VecDeque<Input>,
     tickets: BTreeMap<RequestId, (ClientId, u64)>,
@@ -42,10 +42,10 @@ pub struct Incarnation {
     seen: Seen,
     status: Status,
     bugs: Arc<dyn HostBugs>,
-    /// Reading of the local clock after the last turn.
+    /// Time on the server's own clock at the last call of `turn`. A host bug uses it in place of the current time.
     sampled: Time,
-    /// End of the time in which a crash truncates the log, and the last entry that the log then keeps. Set only by a
-    /// host bug that replaces entries in two writes.
+    /// A deadline and an index: a crash up to the deadline loses all log entries after the index. Set only by a host
+    /// bug that replaces entries in two writes.
     replaces: Option<(Time, Index)>,
 }
 
@@ -54,9 +54,9 @@ pub struct Incarnation {
 pub enum Input {
     /// Event for the node.
     Event(Event),
-    /// Message whose request was checked earlier.
+    /// Message that a host bug checked on arrival and then postponed, with its sender.
     Deferred(NodeId, Message),
-    /// Attempt of a client's request.
+    /// Request of a client: the client, the id of this attempt, and the request.
     Request(ClientId, u64, Request),
 }
 
@@ -81,7 +81,8 @@ pub struct DiskCondition<'a> {
     pub physics: &'a Durations,
 }
 
-/// The part of a status whose changes are worth an event.
+/// The state whose changes are reported as events: term, role, leader, index of the latest configuration, and the
+/// counters of installed snapshots and of truncation.
 type Seen = (Term, Discriminant<Role>, Option<NodeId>, Index, [u64; 2]);
 
 /// The output of one [`turn`](Incarnation::turn), which the world carries out.
@@ -91,14 +92,14 @@ pub struct Outgoing {
     pub messages: Vec<(NodeId, Message)>,
     /// Responses to clients: the client, its attempt, and the response.
     pub replies: Vec<(ClientId, u64, Reply)>,
-    /// Messages whose request was checked now, with the delay after which it is carried out.
+    /// Incoming messages that a host bug has checked and postponed: the delay, the sender, and the message.
     pub deferred: Vec<(Span, NodeId, Message)>,
     /// State machine of which a snapshot is to be made.
     pub snapshot: Option<Store>,
     /// Time until the disk finishes the write that has just started. `None` if no write has started, or the disk
     /// stalls.
     pub disk: Option<Span>,
-    /// Events for people.
+    /// Events to show to the user, such as a new leader: the term, the kind, and a description.
     pub events: Vec<(Term, &'static str, String)>,
     /// Error that ended the process.
     pub ended: Option<EndError>,

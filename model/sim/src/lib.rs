@@ -1,8 +1,8 @@
 //! A simulator for whole clusters: real servers in a simulated world, in virtual time, from one seed.
 //!
 //! The servers are the [`Node`](raftlab_node::node::Node)s of real processes, with the real write-ahead log on disks in
-//! memory. Everything between them is simulated: the latency of datagrams, the duration of syncs, what a crash leaves on a
-//! disk, the reading of a clock. All of it is drawn from the seed, so a run can be repeated exactly.
+//! memory. Everything between them is simulated: the latency of datagrams, the duration of syncs, what a crash leaves
+//! on a disk, the reading of a clock. All of it is chosen at random from the seed, so a run can be repeated exactly.
 //!
 //! ```
 //! # use raftlab_core::{Features, NodeId, Span, Time};

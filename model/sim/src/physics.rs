@@ -38,11 +38,11 @@ impl Latency {
         Latency { slow_one_in, ..self }
     }
 
-    /// Draws a duration.
+    /// Returns a random duration from this distribution.
     pub fn draw(&self, rng: &mut ChaCha8Rng) -> Span {
         let drawn = rng.next_u64();
         let width = self.max.0.saturating_sub(self.min.0) + 1;
-        // The low half selects the duration, the high half whether it is an outlier. The two are independent.
+        // The low 32 random bits select the duration, the high 32 whether it is an outlier. The two are independent.
         let (position, outlier) = (drawn & u64::from(u32::MAX), drawn >> 32);
         let took = self.min.0 + ((position * width) >> 32);
         if self.slow_one_in > 0 && outlier % u64::from(self.slow_one_in) == 0 {

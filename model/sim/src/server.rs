@@ -33,7 +33,7 @@ pub const CLUSTER: u128 = 1;
 /// Upper bound for the disk operations that take effect when a crash interrupts a write.
 const OPERATIONS_MAX: u32 = 8;
 
-/// Maximum number of entries that a truncated log loses.
+/// Maximum number of entries that a log loses when a host bug truncates it at a corrupt entry.
 const CUT_MAX: u32 = 4;
 
 /// Settings of all servers in a world.
@@ -64,10 +64,10 @@ pub enum JoinMode {
     Joining,
 }
 
-/// An event at a server, for people.
+/// An event at a server, such as a new leader, described for the user.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ServerEvent {
-    /// True time of the event.
+    /// Time of the event on the simulator's clock, not the server's own.
     pub at: Time,
     /// Server.
     pub server: NodeId,
@@ -152,7 +152,7 @@ impl Server {
         self.incarnation.as_ref().is_some_and(|incarnation| incarnation.paused_until.is_none())
     }
 
-    /// Returns the metrics of the server, if it answers.
+    /// Returns the metrics of the server, or `None` if it is down or paused.
     pub fn metrics(&self, now: Time) -> Option<Metrics> {
         let node = self.node().filter(|_| self.answers())?;
         Some(Metrics {
@@ -331,7 +331,7 @@ impl Server {
         stall_ended.then(|| physics.sync.draw(rng))
     }
 
-    /// Lets the process do everything that it can do now.
+    /// Lets the process handle its inbox, fire due timers and start a disk write. Returns its output.
     pub(crate) fn turn(&mut self, now: Time, physics: &Durations, rng: &mut ChaCha8Rng) -> Outgoing {
         let local = self.clock.now(now);
         let Some(incarnation) = &mut self.incarnation else { return Outgoing::default() };

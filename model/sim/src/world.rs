@@ -63,7 +63,7 @@ enum Scheduled {
     DiskFinished { server: NodeId, incarnation: u64 },
     /// A serialized snapshot is ready.
     SnapshotReady { server: NodeId, incarnation: u64, through: Index, state: Arc<[u8]> },
-    /// A message takes effect whose request was checked earlier.
+    /// A server acts on a message that a host bug checked earlier and then postponed.
     Deferred { server: NodeId, incarnation: u64, from: NodeId, message: Box<Message> },
     /// A client's request arrives at a server.
     Request { server: NodeId, client: ClientId, attempt: u64, ask: Request },
@@ -100,13 +100,13 @@ impl World {
         World { shape, ..self }
     }
 
-    /// Gives the hosts of all servers that are added from now on these bugs.
+    /// Injects `bugs` into all servers that are added from now on.
     #[must_use]
     pub fn with_host_bugs(self, bugs: Arc<dyn HostBugs>) -> World {
         World { bugs, ..self }
     }
 
-    /// Returns the true time.
+    /// Returns the simulated time. The servers' own clocks may differ from it.
     pub fn now(&self) -> Time {
         self.now
     }
@@ -182,7 +182,7 @@ impl World {
         self.servers.get(&id)
     }
 
-    /// Returns the status of a server, if it would answer.
+    /// Returns the status of a server, or `None` if it is unknown, down or paused.
     pub fn status(&self, id: NodeId) -> Option<Status> {
         self.servers.get(&id).filter(|server| server.answers())?.node().map(Status::of)
     }

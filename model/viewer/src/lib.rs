@@ -41,7 +41,7 @@ pub const MODULES: [(&str, &str); 10] = [
 /// Never panics: all map keys are strings.
 pub fn page(stream: &Stream) -> String {
     let data = serde_json::to_string(stream).expect("plain data is JSON");
-    // Without these characters, HTML parsers cannot misread the data.
+    // Escape `<`, `>` and `&`, so that the browser cannot mistake the embedded JSON for HTML.
     let data = data.replace('<', "\\u003c").replace('>', "\\u003e").replace('&', "\\u0026");
     let parts = [
         ("{{title}}", escape(&stream.title)),

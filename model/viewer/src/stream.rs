@@ -16,7 +16,7 @@ pub const SCHEMA: &str = "raftlab-events/1";
 /// A stream of events, with everything that a page needs.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Stream {
-    /// [`SCHEMA`].
+    /// Name and version of the format: [`SCHEMA`].
     pub schema: String,
     /// Short title for the browser's tab, such as the name of a rule or scenario.
     pub title: String,
@@ -47,7 +47,7 @@ pub struct Stream {
     /// Faults that last for some time.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub faults: Vec<Fault>,
-    /// Measurements.
+    /// Measurements over time, which the viewer shows as charts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub curves: Vec<Curve>,
     /// Notes about events that are left out.
@@ -137,7 +137,7 @@ pub enum Kind {
     Crash,
     /// A server starts, for the first time or again.
     Restart,
-    /// Another fault begins or ends.
+    /// A fault other than a crash, such as a partition, begins or ends.
     Fault,
     /// A server changes its role or term.
     Role,

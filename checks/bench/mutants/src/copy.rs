@@ -99,7 +99,7 @@ fn write_core<'a>(src: &Path, sources: &'a [Source], mutants: &[Mutant]) -> Resu
     Ok(files)
 }
 
-/// Compiles the mutated core, and returns the new code that causes errors.
+/// Compiles the mutated core, and returns the pieces of inserted mutant code that do not compile.
 fn errors(copy: &Path, files: &[(&str, Mutated)]) -> Result<Vec<Part>> {
     let mut check = cargo(copy, "check");
     check.args(["--package", "raftlab-core", "--features", "weaken,rename", "--message-format", "json"]);
@@ -118,7 +118,7 @@ fn errors(copy: &Path, files: &[(&str, Mutated)]) -> Result<Vec<Part>> {
     Ok(errors)
 }
 
-/// Returns the new code that an error message points at.
+/// Returns the piece of inserted mutant code that a compiler error points at.
 fn blamed(message: &Value, files: &[(&str, Mutated)]) -> Option<Part> {
     let mut spans: Vec<&Value> = message["spans"].as_array()?.iter().collect();
     spans.sort_by_key(|span| span["is_primary"] != true);

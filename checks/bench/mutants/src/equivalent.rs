@@ -1,4 +1,4 @@
-//! Mutants that change nothing that `check` could see, each with the argument (`equivalent.txt`).
+//! Mutants that change nothing that `check` could see. `equivalent.txt` lists them, each with a justification.
 
 use std::collections::BTreeMap;
 
@@ -6,10 +6,10 @@ use anyhow::{Result, bail, ensure};
 
 use crate::list::Mutant;
 
-/// Returns the names of equivalent mutants, with the argument for each.
+/// Returns the names of equivalent mutants, which `check` cannot tell from the original, each with its justification.
 ///
-/// In `text`, a name stands at the start of a line, and its argument is on the indented lines below. Lines that start
-/// with `#` are comments.
+/// In `text`, a name stands at the start of a line, and its justification is on the indented lines below. Lines that
+/// start with `#` are comments.
 pub fn parse(text: &str, mutants: &[Mutant]) -> Result<BTreeMap<String, String>> {
     let mut arguments: BTreeMap<String, String> = BTreeMap::new();
     let mut name = String::new();
@@ -29,7 +29,7 @@ pub fn parse(text: &str, mutants: &[Mutant]) -> Result<BTreeMap<String, String>>
         }
     }
     for (name, argument) in &arguments {
-        ensure!(!argument.is_empty(), "equivalent.txt: `{name}` has no argument; add it on an indented line");
+        ensure!(!argument.is_empty(), "equivalent.txt: `{name}` has no reason; add it on an indented line");
     }
     Ok(arguments)
 }
@@ -55,6 +55,6 @@ mod tests {
         let equivalent = result("# Comment\nf: replace > with >=: a > b\n    They are\n    never equal.\n");
         assert_eq!(equivalent.unwrap()[&mutant.name], "They are never equal.");
         assert!(result("g\n    Why.\n").unwrap_err().contains("line 1: no mutant has this name"));
-        assert!(result("f: replace > with >=: a > b\n").unwrap_err().contains("has no argument"));
+        assert!(result("f: replace > with >=: a > b\n").unwrap_err().contains("has no reason"));
     }
 }

@@ -1,4 +1,4 @@
-//! Explores the worlds of the standing checks, with the correct core and with mutants.
+//! Explores the worlds (small clusters with limits) of the standard checks, with the correct core and with mutants.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -22,7 +22,7 @@ const MAX_SLOWDOWN: f64 = 30.0;
 /// Maximum virtual memory of a search in KiB. Some mutants allocate memory without end.
 const MAX_MEMORY: u64 = 6 << 20;
 
-/// The program `check` with all mutants.
+/// The program `check`, built with all mutants compiled in. An environment variable activates one.
 pub struct Checker {
     /// Path of the program.
     pub program: PathBuf,
@@ -30,7 +30,7 @@ pub struct Checker {
     pub dir: PathBuf,
 }
 
-/// A world of a standing check, and its search with the correct core.
+/// A world (a small cluster with limits) of a standard check, and the result of its search with the correct core.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct World {
     /// Name of the check.
@@ -41,7 +41,7 @@ pub struct World {
     pub states: u64,
     /// Duration of the search.
     pub seconds: f64,
-    /// Mutants that make a difference in this world.
+    /// Numbers of the mutants that may behave differently from the correct core in this world.
     pub differing: BTreeSet<usize>,
 }
 
@@ -57,7 +57,7 @@ pub enum Verdict {
     Error,
     /// The mutant makes the search endless. The report names the action that goes on for ever.
     Endless,
-    /// The search did not reach what it must reach.
+    /// The search never reached a situation that the check requires to be reachable.
     Vacuous,
     /// A property is violated.
     Violated,
@@ -79,7 +79,7 @@ pub struct Finding {
 }
 
 impl World {
-    /// Returns the name of the check and the number.
+    /// Returns the name of the world: the name of its check, and its number in that check.
     pub fn name(&self) -> String {
         format!("{} {}", self.check, self.number)
     }
@@ -93,7 +93,7 @@ impl Verdict {
 }
 
 impl Checker {
-    /// Lists the worlds of the standing checks.
+    /// Lists the worlds of the standard checks, each as the name of the check and the world's number in it.
     pub fn worlds(&self) -> Result<Vec<(String, usize)>> {
         let output = Command::new(&self.program).args(["list", "checks", "-w", "json"]).output()?;
         let list: Value = serde_json::from_slice(&output.stdout).context("check list checks")?;
@@ -131,7 +131,7 @@ impl Checker {
         let start = Instant::now();
         let (verdict, what) = match exit_within(&mut search, limit)? {
             Some(_) => report(&dir)
-                .map_or((Verdict::Error, "it ended without a report".to_string()), |report| finding(&report)),
+                .map_or((Verdict::Error, "`check` wrote no report".to_string()), |report| finding(&report)),
             None => (Verdict::Incomplete, "out of time or memory".to_string()),
         };
         let seconds = start.elapsed().as_secs_f64();
@@ -147,7 +147,8 @@ impl Checker {
     }
 }
 
-/// Runs a command with the correct core, and returns the mutants that would make a difference. They are noted in `file`.
+/// Runs a command with the correct core, and returns the numbers of the mutants that may behave differently in that
+/// run. The command writes them to `file`.
 pub fn differing(mut command: Command, file: &Path) -> Result<BTreeSet<usize>> {
     fs::write(file, "")?;
     let exit = exit_within(command.env("MUTANTS_DIFFERING", file), Duration::MAX)?;

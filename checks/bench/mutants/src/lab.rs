@@ -25,7 +25,7 @@ const VIOLATIONS: [i32; 5] = [12, 13, 22, 23, 24];
 pub struct Seed {
     /// The seed.
     pub number: u32,
-    /// Mutants that make a difference in this run.
+    /// Numbers of the mutants that may behave differently from the correct core in this run.
     differing: BTreeSet<usize>,
 }
 
@@ -50,7 +50,7 @@ pub enum Outcome {
 }
 
 impl Outcome {
-    /// Returns the word for it in tables.
+    /// Returns the name of the outcome, as tables print it.
     pub fn name(self) -> &'static str {
         match self {
             Outcome::Caught => "caught",

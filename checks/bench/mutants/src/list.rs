@@ -17,7 +17,7 @@ use syn::{BinOp, Expr, Stmt};
 
 use crate::macros::without_macros;
 
-/// Version of `cargo-mutants`. Another one may make another list, and a seed would draw other mutants from it.
+/// Version of `cargo-mutants`. Another version may list other mutants, so the same seed would select another sample.
 const VERSION: &str = "27.1.0";
 
 /// Files that only checkers use. They are no part of the core that runs in production.
@@ -26,7 +26,7 @@ const CHECKER_FILES: [&str; 3] = ["rename.rs", "rule.rs", "weaken.rs"];
 /// Operators of conditions.
 const CONDITIONS: [&str; 8] = ["==", "!=", "<", ">", "<=", ">=", "&&", "||"];
 
-/// Number of characters before and after a change that its name shows.
+/// Number of characters of code before and after a change that the mutant's name includes.
 const CONTEXT: usize = 40;
 
 /// A small change of the core.

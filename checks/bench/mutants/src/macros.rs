@@ -9,7 +9,7 @@ use syn::spanned::Spanned;
 use syn::visit::{Visit, visit_file};
 use syn::{Expr, Macro, Pat, Token};
 
-/// Positions of the parts of a macro call that stay.
+/// Byte ranges of a macro call that are kept when the macro is removed.
 type Kept = Vec<Range<usize>>;
 
 /// Replaces `guard!(self, Name, x)` by `guard(x)`, `rule!(self, Name, x)` by `rule(x)`, and `matches!(x, pattern if y)`

@@ -2,7 +2,7 @@
 //!
 //! 1. `cargo-mutants` lists the changes (`list.rs`).
 //! 2. One copy of the core contains all of them, and an environment variable selects one (`switches.rs`, `copy.rs`).
-//! 3. Each world of the standing checks is explored once with the correct core. This shows which changes make a
+//! 3. Each world of the standard checks is explored once with the correct core. This shows which changes make a
 //!    difference there.
 //! 4. These worlds are explored again with each mutant, until one of them catches it (`judge.rs`). The world that will
 //!    probably do so soonest comes first (`order.rs`).
@@ -38,13 +38,13 @@ use self::list::Mutant;
 /// The command can be interrupted. The next one continues, unless the core or the checks have changed.
 #[derive(Debug, Parser)]
 struct Flags {
-    /// Seed that draws the mutants
+    /// Seed for the random choice of mutants
     #[arg(long, default_value_t = 1)]
     seed: u64,
     /// Number of mutants
     #[arg(long, default_value_t = 200)]
     count: usize,
-    /// Test only mutants with this text in their names, instead of drawing some
+    /// Test only mutants with this text in their names, instead of a random sample
     #[arg(long, value_name = "TEXT")]
     name: Option<String>,
     /// Leave out mutants that an earlier version of the checks has caught

@@ -34,7 +34,7 @@ pub fn next_searches<'a>(
     let caught = crate::caught(journal.results());
     let judged: BTreeSet<(&str, &str)> =
         journal.results().map(|finding| (finding.mutant.as_str(), finding.world.as_str())).collect();
-    // Number of mutants that a second of this search will catch.
+    // Estimated chance that this world catches the mutant, per second of search.
     let gain = |mutant: &Mutant, world: &World| {
         let record = records.get(&(mutant.file.as_str(), &world.name())).copied().unwrap_or_default();
         (f64::from(record.caught) + 0.1) / (f64::from(record.judged) + 1.0) / (world.seconds + 0.2)

@@ -17,12 +17,12 @@ pub struct Mutated {
     places: Vec<(Range<usize>, Part)>,
 }
 
-/// New code for a mutant.
+/// A piece of code that was inserted for a mutant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Part {
     /// The mutant itself, given by its number.
     Mutant(usize),
-    /// Its comparison with the original.
+    /// The code that compares the result of the mutant with this number to that of the original.
     Comparison(usize),
 }
 
@@ -107,7 +107,7 @@ fn insertions(text: &str, mutants: &[&Mutant]) -> Vec<Insertion> {
     insertions
 }
 
-/// Returns the order of an insertion at the start of this range.
+/// Returns the sort key of an insertion at the start of `range`: outer expressions come before inner ones.
 fn before(range: &Range<usize>) -> (bool, usize) {
     (true, usize::MAX - range.len())
 }

@@ -18,7 +18,7 @@ pub struct Judged<'a> {
     /// The mutant.
     pub mutant: &'a Mutant,
     finding: Option<&'a Finding>,
-    /// Number of worlds that could still catch it.
+    /// Number of worlds that could catch the mutant, and were not explored with it yet.
     open: usize,
     /// Duration of all searches.
     seconds: f64,
@@ -43,7 +43,7 @@ impl Judged<'_> {
         }
     }
 
-    /// Returns whether a check has caught it.
+    /// Returns whether a check has caught the mutant.
     pub fn is_caught(&self) -> bool {
         self.finding.is_some_and(|finding| finding.verdict.is_caught())
     }

@@ -28,7 +28,7 @@ enum Command {
     Drive(Flags),
     /// Print the fsync latency of the disk that holds a directory
     Disk {
-        /// The directory
+        /// Directory on the disk to measure
         dir: PathBuf,
     },
     /// Read results of `drive` from stdin and print their medians side by side
@@ -37,7 +37,7 @@ enum Command {
 
 #[derive(Debug, clap::Args)]
 struct Flags {
-    /// The system
+    /// System to measure
     #[arg(value_enum)]
     system: System,
     /// Client addresses of its servers, the leader first
@@ -140,7 +140,7 @@ async fn drive(flags: &Flags) {
             let mut channels = Vec::new();
             for _ in 0..connections {
                 let leader = flags.endpoints.first().expect("an endpoint").to_string();
-                channels.push(Etcd::connect(&leader).await.expect("etcd does not listen"));
+                channels.push(Etcd::connect(&leader).await.expect("cannot connect to etcd"));
             }
             load::run(&plan, &Hooks::default(), |at| channels[at % connections].clone()).await
         }

@@ -1,4 +1,4 @@
-//! The measured models: our Raft model, and with the feature `protocols` two that others measure too.
+//! The benchmark models: our Raft model and, with the feature `protocols`, Paxos and stateright's Raft example.
 
 #[cfg(feature = "protocols")]
 mod protocols;

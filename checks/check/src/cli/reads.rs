@@ -25,7 +25,7 @@ pub struct ReadArgs {
     /// Minimum election timeout, in ticks: after a heartbeat, a server votes for no other candidate for this long
     #[arg(long, value_name = "N")]
     pub lease_promise: Option<u64>,
-    /// Ticks by which a lease is shorter than the promise: use 2 * --max-skew
+    /// Safety margin for clock drift: a lease lasts --lease-promise minus this many ticks; use 2 * --max-skew
     #[arg(long, value_name = "N")]
     pub lease_drift: Option<u64>,
 }
@@ -42,8 +42,7 @@ pub enum ReadModeArg {
 }
 
 impl ReadArgs {
-    /// Returns `bounds` with the given flags applied. If neither the flags nor `bounds` describe the lease, it
-    /// tolerates the maximum clock skew.
+    /// Returns `bounds` with the given flags applied. The default lease is just safe for the maximum clock skew.
     pub fn over(self, bounds: &Bounds) -> Bounds {
         let mut bounds = Bounds {
             max_reads: self.max_reads.unwrap_or(bounds.max_reads),

@@ -97,7 +97,7 @@ impl SearchArgs {
         }
         let cluster = self.cluster.cluster()?;
         let fingerprints = cluster.is_some() || self.spill.is_some() || self.common.fingerprints;
-        // All processes get the same default limit, because those on one machine share its memory.
+        // Divide the default memory limit among the processes, because they may all run on one machine.
         let share = cluster.as_ref().map_or(1, |cluster| cluster.hosts.len() as u64);
         let common = EngineArgs {
             fingerprints,

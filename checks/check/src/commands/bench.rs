@@ -29,7 +29,7 @@ pub fn bench(args: &BenchArgs, common: &Common, console: &Console) -> Result<u8,
     }
     subjects.retain(|own| args.model.is_empty() || args.model.iter().any(|name| name == own.name));
     let dir = RunDir::create(common.out.as_deref(), "bench")?;
-    // An interrupted measurement is useless, so the first Ctrl-C already ends the program.
+    // An interrupted measurement is useless. With this flag already set, the first Ctrl-C ends the program.
     INTERRUPTED.store(true, std::sync::atomic::Ordering::Relaxed);
     let mut rows = Vec::new();
     for subject in &subjects {

@@ -34,7 +34,7 @@ pub fn explore(args: &ExploreArgs, console: &Console) -> Result<u8, Failure> {
     console.print(&format!("{}\n", model.setup().bounds));
     console.print(&format!("open    http://{}/#/steps{path}\n", args.addr));
     console.note("Press Ctrl-C to stop");
-    // The Explorer never returns and does not look at this flag, so the next Ctrl-C must end the program.
+    // The Explorer never returns and cannot be stopped. With this flag already set, Ctrl-C ends the program.
     crate::search::INTERRUPTED.store(true, std::sync::atomic::Ordering::Relaxed);
     model.checker().serve(args.addr.as_str());
     Ok(0)
@@ -61,7 +61,7 @@ fn setup(args: &ExploreArgs) -> Result<(Setup, Option<Trace>), Failure> {
     Ok((Setup { bounds, ..setup }, trace))
 }
 
-/// Returns the path of a trace's last state in the Explorer's addresses.
+/// Returns the URL path at which stateright's Explorer shows the last state of `trace`.
 fn page(model: &RaftModel, trace: &Trace) -> Result<String, Failure> {
     let labels: Vec<_> = trace.steps.iter().map(|step| step.label.as_str()).collect();
     path(model, &labels).map_err(|at| {
@@ -70,7 +70,7 @@ fn page(model: &RaftModel, trace: &Trace) -> Result<String, Failure> {
     })
 }
 
-/// Returns the path of a state in the Explorer's addresses: for each step, its position among all possible ones.
+/// Returns the Explorer's URL path for the steps in `labels`: for each step, its position among all possible ones.
 ///
 /// # Errors
 ///
@@ -135,7 +135,7 @@ fn avoid_local_pages() -> Result<(), Failure> {
     std::env::set_current_dir(&elsewhere).map_err(|error| Failure::at(&elsewhere, &error))
 }
 
-/// Formatting of paths and steps in the Explorer: our lanes, and the lines of a trace.
+/// Formatting for stateright's Explorer: executions as our SVG pictures, and steps as in trace files.
 const PICTURES: Pictures = Pictures {
     path: |model, actions| {
         let story = Story::of(model, actions)?;

@@ -43,7 +43,7 @@ struct RandomReport {
     witnesses: Vec<WitnessReport>,
 }
 
-/// A situation that the walks should reach. If they did not, they say little about it.
+/// A situation that the random walks should reach, and whether they did. If not, it remains untested.
 #[derive(Debug, Serialize)]
 struct WitnessReport {
     name: &'static str,
@@ -136,7 +136,7 @@ fn setup(
     Ok(Setup { weakening: way, witnesses, remove_dead: false, first_only: false, ..walked })
 }
 
-/// Returns which witnesses the walks reached.
+/// Returns, for each witness (a situation that should occur), whether a walk reached it.
 fn witnesses(model: &RaftModel) -> Vec<WitnessReport> {
     let wanted = model.setup().witnesses.iter().enumerate();
     wanted

@@ -136,7 +136,7 @@ fn options(args: &ReplayArgs, trace: &Trace, why: String) -> Result<Options, Fai
     })
 }
 
-/// Returns the first part of a fact, such as the name of the rule.
+/// Returns the value of the trace's header line `key`, up to the first double space: for `rule`, the rule's name.
 fn first<'a>(trace: &'a Trace, key: &str) -> &'a str {
     trace.fact(key).and_then(|fact| fact.split("  ").next()).unwrap_or_default()
 }

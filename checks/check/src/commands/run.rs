@@ -111,8 +111,8 @@ fn explore_all(
     check_single(tasks, &plan)?;
     let dir = RunDir::create(common.out.as_deref(), command)?;
     let start = Instant::now();
-    // Several worlds get one line each, and details only where something is wrong. The engines that search several
-    // worlds at once would mix up their lines.
+    // With several worlds, print one line per check, and details only for problems. Not so with stateright's engines:
+    // they search several worlds at once, which would mix up the lines.
     let is_brief = tasks.len() > 1 && common.verbose == 0 && plan.engine == Engine::Explorer;
     let one = |label: &str, task| explore_one(task, label, &plan, is_brief, common, console, &dir);
     // The explorer uses all cores for one world after another. stateright's engines gain little from a second thread,
@@ -234,8 +234,8 @@ fn check_single(tasks: &[Task], plan: &Plan) -> Result<(), Failure> {
     })
 }
 
-/// Returns the failure if the system, and not the search, caused this error: a checkpoint that cannot be written or
-/// read, a lost process, or a full disk.
+/// Converts `error` to a failure if its cause is outside the search: a checkpoint that cannot be written or read, a
+/// lost process, or a full disk. Returns `None` otherwise.
 fn of_the_system(error: &SearchError, plan: &Plan) -> Option<Failure> {
     let dir = match error {
         SearchError::Explorer(raftlab_explorer::Error::Checkpoint(dir, _)) => dir,

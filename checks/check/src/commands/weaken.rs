@@ -122,7 +122,7 @@ fn search_with_rules(
     setups.into_par_iter().map(search).collect()
 }
 
-/// Returns the key under which the result of a world is shared.
+/// Returns a cache key of bounds and liveness properties. Setups with the same key share one search.
 fn key(setup: &Setup) -> String {
     let liveness = setup.liveness.iter().map(|property| property.name);
     [&*setup.bounds.to_string()].into_iter().chain(liveness).collect::<Vec<_>>().join(" · ")

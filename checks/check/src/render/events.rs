@@ -114,7 +114,7 @@ fn event(view: &View, at: usize) -> Event {
     }
 }
 
-/// Returns the message at this place in `flights`. The place is its id.
+/// Returns the message at index `place` of `view.flights`, with that index as its id.
 fn message(view: &View, place: usize) -> Message {
     let flight = &view.flights[place];
     stream::message(place as u64, flight.from, flight.to, flight.message)
@@ -156,8 +156,8 @@ fn violation(view: &View, property: &str, why: &str) -> Violation {
     Violation { property, text: why.to_string(), servers: names.filter(is_named).collect() }
 }
 
-/// Splits the description of a liveness violation: the state that the cluster reaches after the last step without
-/// further faults, and the events until then.
+/// Splits the description of a liveness violation in two: the state in which the cluster ends up if it runs on without
+/// faults, and the events that lead there.
 fn split_future(why: &str) -> Option<(&str, &str)> {
     let at = why.find(": 0 phase 1")?;
     Some((&why[..at], &why[at + 2..]))

@@ -38,7 +38,7 @@ pub(super) struct Layout {
     pub title: Vec<String>,
     /// Baseline of the legend.
     pub legend: i32,
-    /// Vertical center of the lanes' names.
+    /// Vertical center of the server names at the top of the picture.
     pub heads: i32,
     pub lanes: Vec<Lane>,
     /// Text and logs above the first row.
@@ -49,7 +49,7 @@ pub(super) struct Layout {
     pub why: Vec<String>,
 }
 
-/// Lane of a server.
+/// The vertical timeline of one server in the picture.
 pub(super) struct Lane {
     pub id: NodeId,
     /// Horizontal center.
@@ -185,8 +185,8 @@ impl Row {
     }
 }
 
-/// Returns how far below its event the `place`th undelivered message on one side ends, counted from 1. This is below
-/// the arrows of delivered messages.
+/// Returns how many pixels below its event the short arrow of an undelivered message ends. Such arrows are stacked
+/// below those of delivered messages; `place` is the position in the stack, from 1.
 pub(super) fn stub_depth(place: usize) -> i32 {
     8 + 12 * px(place)
 }
@@ -229,8 +229,8 @@ impl Traffic {
     }
 }
 
-/// Returns whether a note belongs on the left of its lane: on the side with fewer messages. The outer side of the first
-/// and the last lane has none.
+/// Returns whether a note goes on the left of its server's timeline. It goes on the side with fewer message arrows,
+/// which is the outer side for the first and the last server.
 fn is_left(lane: usize, count: usize, [left, right]: &[Traffic; 2]) -> bool {
     let noise = |side: &Traffic| (side.leaving, side.stubs, side.arriving);
     match lane {

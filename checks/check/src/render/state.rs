@@ -23,7 +23,7 @@ pub(super) struct StepState {
     /// True if the server crashed.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub crashed: bool,
-    /// Indented lines of the trace about this step, without the reasons.
+    /// Actions of the server in this step, worded as in a trace file, without the reasons.
     pub output: Vec<String>,
     /// Reasons for the server's decisions.
     pub why: Vec<String>,

@@ -29,7 +29,7 @@ pub(super) fn search(
     watch: &(dyn Fn(&Progress) + Sync),
 ) -> Result<Outcome, SearchError> {
     match search_once(setup.clone(), plan, watch) {
-        // A wrong core may treat servers differently. That is no reason to stop: it may also violate a property.
+        // A bug in the Raft core can break the symmetry of servers. Search on without it, to find any violation.
         Err(SearchError::Explorer(engine::Error::NotSymmetric(why))) => {
             warn!(why, "the servers are not interchangeable: searching again without symmetry reduction");
             search_once(setup, &Plan { symmetry: false, ..plan.clone() }, watch)

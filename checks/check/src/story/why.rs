@@ -111,7 +111,7 @@ fn why_of_quorum(was: &Raft, is: &Raft) -> String {
     }
 }
 
-/// Returns whether the server granted a pre-vote, or whether it refused one if `in_this_way` is false.
+/// Returns whether the server sent a pre-vote reply that grants (`in_this_way` is true) or refuses (false).
 fn answered_pre_vote(done: &StepOutput, in_this_way: bool) -> bool {
     let is_it = |body: &Body| matches!(body, Body::PreVoteReply { granted, .. } if *granted == in_this_way);
     done.sent.iter().any(|(_, message)| is_it(&message.body))

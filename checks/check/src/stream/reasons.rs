@@ -15,7 +15,7 @@ pub fn because(before: &Server, event: &Event, after: &Server, done: &StepOutput
         && matches!(event, Event::Deliver { .. })
         && reasons.iter().any(|reason| reason.contains("did not grant"))
     {
-        // The refused vote does not explain the new term.
+        // The reasons so far explain only the refused vote. Also explain why the term changed.
         reasons.insert(0, format!("{} saw term {is}, newer than its own {was} (§5.1)", after.raft.id()));
     }
     if let Event::Deliver { from, message } = event {

@@ -11,9 +11,9 @@ pub fn state(server: &Server) -> ServerState {
     ServerState { disk: Disk { log: server.disk.log.to_string(), ..state.disk }, ..state }
 }
 
-/// Returns the state of a running server, with only the newest `entries_max` entries of its log, and before them the
-/// first one that it does not know to be committed: that one can still be deleted. Of the log on disk, it has only the
-/// last entry. `value` describes the content of an entry.
+/// Returns the state of a running server with a shortened log: the newest `entries_max` entries, plus the first
+/// uncommitted one, which may still be truncated. Of the log on disk, only the last entry is included. `value`
+/// describes the content of an entry.
 pub fn recent_state(server: &Server, entries_max: usize, value: impl Fn(&Payload) -> String) -> ServerState {
     let raft = &server.raft;
     let name = |id: NodeId| id.to_string();

@@ -33,7 +33,7 @@ const VALID: &[&str] = &[
     "n1=127.0.0.1:7001@127.0.0.1:9001,n2=127.0.0.1:7002,n3=[::1]:7003",
 ];
 
-/// Parses a changed text as each type of body, and as a list of servers.
+/// Parses randomly mutated text as each type of HTTP body, and as a list of servers.
 ///
 /// # Panics
 ///

@@ -86,7 +86,7 @@ fn datagram(source: &mut Source) -> Vec<u8> {
         1..=8 => {}
         // Damaged on the way.
         9 | 10 => source.mutate(&mut bytes),
-        // Valid tag, but changed content or noise.
+        // Valid authentication tag, but changed content or random bytes.
         _ => {
             bytes.truncate(bytes.len() - content.len() - 16);
             if kind == 15 {
@@ -223,7 +223,7 @@ impl Server {
         assert!(self.raft.commit() >= commit, "{:?}: commitIndex decreased from {commit}", self.raft);
         let votes = (vote, self.raft.voted_for());
         let is_kept = votes.0.is_none() || votes.0 == votes.1;
-        assert!(self.raft.term() > term || is_kept, "{:?}: {votes:?} in one term", self.raft);
+        assert!(self.raft.term() > term || is_kept, "{:?}: vote changed in a term: {votes:?}", self.raft);
         self.assert_durable();
         self.assert_decodable(outbox.messages);
         if let Some(snapshot) = outbox.restored {

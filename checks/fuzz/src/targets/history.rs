@@ -18,7 +18,7 @@ const VALID: &str = r#"{"schema":"raftlab-history/1","seed":7}
 {"operations":6}
 "#;
 
-/// Parses and judges a changed history.
+/// Parses a randomly mutated client history, and checks it for linearizability.
 ///
 /// # Panics
 ///

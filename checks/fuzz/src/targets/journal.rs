@@ -23,7 +23,7 @@ const RECORD_HEAD_BYTES: usize = 12;
 /// Journals by file name.
 type Files = BTreeMap<String, Vec<u8>>;
 
-/// Validates the changed journals of a run.
+/// Randomly damages the journals (recorded inputs of servers) of a run, then reads and replays them.
 ///
 /// # Panics
 ///

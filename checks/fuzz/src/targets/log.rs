@@ -29,7 +29,7 @@ const SNAPSHOT_HEAD_BYTES: usize = 40;
 /// Content of a directory, by file name.
 type Files = BTreeMap<String, Vec<u8>>;
 
-/// Recovers the log from a changed directory, as a server does when it starts.
+/// Recovers the log from a randomly damaged directory, as a server does when it starts.
 ///
 /// # Panics
 ///

@@ -47,7 +47,7 @@ const WORDS: &[&str] = &[
     "for",
 ];
 
-/// Parses a changed scenario.
+/// Parses a randomly mutated scenario file.
 ///
 /// # Panics
 ///

@@ -7,7 +7,7 @@ use raftlab_node::kv::{Command, Operation, Store};
 
 use crate::{Reached, Source};
 
-/// Decodes a changed command or snapshot.
+/// Decodes a randomly mutated command or snapshot.
 ///
 /// # Panics
 ///

@@ -11,7 +11,7 @@ use crate::{Reached, Source};
 /// Maximum number of steps to replay. Longer traces take too long.
 const STEPS_MAX: usize = 12;
 
-/// Parses a changed trace.
+/// Parses a randomly mutated counterexample trace.
 ///
 /// # Panics
 ///

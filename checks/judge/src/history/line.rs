@@ -6,7 +6,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 use super::{About, Action, Operation, Outcome};
 
-/// The first line.
+/// The first line of a history file: its format, and metadata of the run.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Header {
     pub schema: String,
@@ -14,7 +14,7 @@ pub struct Header {
     pub about: About,
 }
 
-/// The last line.
+/// The last line of a history file: the number of operations in it.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct End {
@@ -84,7 +84,7 @@ impl Line {
             (Op::Put, ..) => return Err("a put needs an `argument` (text), and has no `expected`".into()),
             (Op::Cas, ..) => return Err("a cas needs `expected` and `argument`, each text or null".into()),
             (Op::Get | Op::Delete, ..) => {
-                return Err("a get or delete has neither `argument` nor `expected`".into());
+                return Err("a get or delete must not have `argument` or `expected`".into());
             }
         };
         let outcome = match (outcome, op, swapped, value) {
@@ -95,7 +95,7 @@ impl Line {
             (Status::Done, Op::Cas, Some(true), None) => Outcome::Swapped,
             (Status::Done, Op::Cas, Some(false), Some(value)) => Outcome::Unequal(value),
             (Status::Done, Op::Put | Op::Delete, ..) => {
-                return Err("a completed put or delete has neither `value` nor `swapped`".into());
+                return Err("a completed put or delete must not have `value` or `swapped`".into());
             }
             (Status::Done, Op::Get, ..) => {
                 return Err("a completed get needs a `value` (text or null), and has no `swapped`".into());
@@ -106,7 +106,7 @@ impl Line {
                 return Err(needs.into());
             }
             (Status::Failed | Status::Unknown, ..) => {
-                return Err("an operation that is not done has neither `value` nor `swapped`".into());
+                return Err("an operation that is not done must not have `value` or `swapped`".into());
             }
         };
         let (gave_up_us, reason) = (self.gave_up_us, self.reason);

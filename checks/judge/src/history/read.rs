@@ -12,7 +12,8 @@ impl History {
     ///
     /// # Errors
     ///
-    /// Returns the first invalid line, or an error if the history cannot be read, is truncated, or shows nothing.
+    /// Returns the first invalid line, or an error if the history cannot be read, is truncated, or has no completed
+    /// operation.
     pub fn read(reader: impl BufRead) -> Result<(About, History), HistoryError> {
         let mut lines = (1..).zip(reader.lines()).map(|(at, line)| (at, text(at, line)));
         let header = lines.next().map(|(_, line)| line).transpose()?.unwrap_or_default();

@@ -72,7 +72,8 @@ impl<W: Write> Writer<W> {
     }
 }
 
-/// Returns the line of an operation. Generic code would be compiled with the caller, which may not be optimized.
+/// Encodes an operation as one line of JSON. Not a method of the generic `Writer`, for speed: generic code is compiled
+/// in the caller's crate, which may not be optimized.
 fn encode(operation: &Operation) -> io::Result<Vec<u8>> {
     let mut line = serde_json::to_vec(&Line::from(operation))?;
     line.push(b'\n');

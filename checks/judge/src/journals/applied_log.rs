@@ -9,7 +9,7 @@ use raftlab_model::AppliedHistory;
 
 use super::figures::Digest;
 
-/// Number of recent entries that are kept in full. That is more than a log contains if logs are compacted.
+/// Number of recent entries that are kept in full. A server that compacts its log holds fewer than this.
 pub const RECENT_MAX: usize = 1 << 17;
 
 /// Every entry that any state machine applied, by index, from 1.
@@ -18,7 +18,7 @@ pub struct AppliedLog {
     summaries: Vec<Summary>,
     /// The last entries, in full.
     recent: VecDeque<Entry>,
-    /// Configurations among the entries.
+    /// Cluster configurations among the applied entries, by log index.
     memberships: BTreeMap<Index, Arc<Membership>>,
 }
 

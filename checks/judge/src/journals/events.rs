@@ -1,7 +1,8 @@
 //! The events of a replay, for the viewer.
 //!
-//! A long run keeps only its *key* steps: elections, truncations, snapshots, membership changes, restarts, writes that a
-//! client made by name, and the commits before and after them and each fault. Texts are made only for what is kept.
+//! A long run keeps only its *key* steps: elections, truncations, snapshots, membership changes, restarts, *named*
+//! writes (those not from a load generator), and the commits just before and after each such step or fault. Texts are
+//! made only for what is kept.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::convert::Infallible;
@@ -23,10 +24,10 @@ const TEXT_MAX: usize = 50;
 /// Maximum number of messages on their way that are remembered for each link. The oldest ones are dropped.
 const IN_FLIGHT_MAX: usize = 64;
 
-/// Maximum number of steps with a named write that a long run keeps.
+/// Maximum number of steps that a long run keeps to show named writes: those not from a load generator.
 const NAMED_MAX: usize = 100;
 
-/// Beginnings of the keys that generated clients write. Their writes are too many to be named.
+/// Prefixes of the keys that load generators write. These writes are too many to show one by one.
 const GENERATED: [&[u8]; 2] = [b"load/", b"measure/"];
 
 /// The events of a run, ordered by real time.
@@ -34,16 +35,16 @@ const GENERATED: [&[u8]; 2] = [b"load/", b"measure/"];
 pub struct Events {
     /// The events. Times are in microseconds, on the clock of the run.
     pub list: Vec<Event>,
-    /// The last states, at the time of the last step, if `list` does not show them.
+    /// Closing event with the final states of the servers. `None` if `list` already shows these states.
     pub end: Option<Event>,
-    /// True if only key steps are kept.
+    /// True if only key steps become events, such as elections, truncations and restarts.
     pub is_brief: bool,
-    /// Time at which `is_brief` becomes false.
+    /// Time in microseconds from which all steps are kept: `is_brief` then becomes false.
     pub all_from: Option<u64>,
     /// Messages on their way, by sender and receiver.
     in_flight: BTreeMap<(NodeId, NodeId), VecDeque<(u64, raftlab_core::Message)>>,
     messages: u64,
-    /// Last state that an event shows, by server, with the server that it describes.
+    /// Last state shown for each server, in two forms: the model's, for fast comparison, and the viewer's.
     states: BTreeMap<NodeId, (model::Server, ServerState)>,
     /// Servers whose latest steps are not in `list`.
     changed: BTreeSet<NodeId>,
@@ -51,7 +52,7 @@ pub struct Events {
     timers: BTreeMap<NodeId, u64>,
     /// Time of the last step that was left out of `list`.
     left_out_at: u64,
-    /// Number of steps with a named write that were kept.
+    /// Number of steps kept so far to show named writes: those not from a load generator.
     named: usize,
     /// Highest commitIndex of any server so far.
     commit: Index,
@@ -59,7 +60,7 @@ pub struct Events {
     last_commit: Option<(u64, NodeId, Index)>,
     /// True if the next commit is kept although it is no key step: it is the first one after a key step or a fault.
     is_commit_due: bool,
-    /// Times of later faults, in microseconds.
+    /// Times of the faults that the replay has not reached yet, in microseconds.
     faults: BTreeSet<u64>,
 }
 
@@ -137,7 +138,7 @@ impl Events {
         self.list.push(Event { sent, delivered, timeout, after, mark, ..event });
     }
 
-    /// Sets `end`. `servers` are all servers after the last step.
+    /// Stores in `end` the final server states that no event shows yet. `servers` are all servers after the last step.
     pub fn finish(&mut self, servers: &BTreeMap<NodeId, Server>) {
         let after = self.changed_states(servers, None);
         let label = "the run ends".to_string();
@@ -145,8 +146,8 @@ impl Events {
         self.end = Some(end).filter(|end| !end.after.is_empty());
     }
 
-    /// Returns whether a step of a long run proposes or replicates a write that a client made by name. After the first
-    /// steps, returns false: there may be many.
+    /// Returns whether a step of a long run proposes or replicates a write that is not from a load generator. Counts
+    /// these steps, and returns false after `NAMED_MAX` of them.
     fn is_named_step(&mut self, cause: Cause<'_>) -> bool {
         let is_named = self.is_brief
             && self.named < NAMED_MAX
@@ -177,7 +178,8 @@ impl Events {
         self.list.push(Event { after, ..event });
     }
 
-    /// Adds messages of server `id` to the last event. They waited for the disk, but there was nothing to write.
+    /// Adds the messages that server `id` sent in `done` to the last event. They were queued in a disk batch without
+    /// writes, which has no event of its own.
     pub fn release(&mut self, id: NodeId, done: &StepResult) {
         // A step that was not kept has changed the server since the last event.
         if done.sent.is_empty() || self.changed.contains(&id) {
@@ -189,11 +191,11 @@ impl Events {
         }
     }
 
-    /// Records that the last step violates a property. The servers that `text` names are involved, or else server `id`.
-    /// `servers` are all servers after the step.
+    /// Records that the last step violates a property. Marks the servers that `text` names as involved, or server `id`
+    /// if it names none. `servers` are all servers after the step.
     pub fn violate(&mut self, id: NodeId, property: &str, text: &str, servers: &BTreeMap<NodeId, Server>) {
         if self.changed.contains(&id) {
-            // The step was left out.
+            // The violating step is not in `list`: add an event that shows its result.
             let after = self.changed_states(servers, None);
             self.catch_up(id, after);
         }
@@ -210,8 +212,8 @@ impl Events {
         }
     }
 
-    /// Returns the states that have changed since the last event. That of the server `before` is the one before its last
-    /// step.
+    /// Returns the states of the servers that have changed since the last event. If `before` names a server, uses the
+    /// state that this server had before its last step.
     fn changed_states(
         &mut self,
         servers: &BTreeMap<NodeId, Server>,
@@ -225,7 +227,7 @@ impl Events {
         changed.collect()
     }
 
-    /// Returns the state of a server. `None` if the last event with its state shows the same.
+    /// Returns the state of a server for the viewer, or `None` if it has not changed since it was last shown.
     fn changed_state(&mut self, id: NodeId, server: model::Server) -> Option<ServerState> {
         // Most steps change nothing, and comparing servers is much faster than describing them.
         if self.states.get(&id).is_some_and(|(shown, _)| *shown == server) {
@@ -301,13 +303,13 @@ fn is_key_message(message: &raftlab_core::Message) -> bool {
     }
 }
 
-/// Returns whether a message has a write that a client made by name.
+/// Returns whether a message replicates a client's write that is not from a load generator.
 fn has_named(message: &raftlab_core::Message) -> bool {
     let Body::AppendEntries { entries, .. } = &message.body else { return false };
     entries.iter().any(|entry| matches!(&entry.payload, Payload::Command(command) if is_named(command)))
 }
 
-/// Returns whether a command is a write that a client made by name, and not one of a load.
+/// Returns whether a command is a client's write that is not from a load generator, judging by its key.
 fn is_named(command: &Command) -> bool {
     let Ok(kv::Command::Execute { operation, .. }) = kv::Command::decode(command) else { return false };
     !GENERATED.iter().any(|start| operation.key().0.starts_with(start))
@@ -336,7 +338,7 @@ fn describe(
         Cause::Input(input) => model_event(input),
     };
     let was = server.in_model(&server.before);
-    // Most answers wait for the disk.
+    // Most replies are sent only after fsync. Include those that still wait, to explain the step.
     let Ok(waiting) = server.unsynced().persist(|_| Ok::<(), Infallible>(()));
     let sent = done.sent.iter().cloned().chain(waiting.messages).collect();
     let output = StepOutput { sent, written: Vec::new() };
@@ -390,7 +392,7 @@ fn model_event(input: &Input) -> model::Event {
         Input::Propose(_) => Tick::Propose,
         Input::Read(_) => Tick::Read(Index(0)),
         Input::Transfer(to) => Tick::Transfer(*to),
-        // Has a description of its own.
+        // `Reconfigure` never gets here: `describe` handles it first.
         Input::Reconfigure(_) | Input::Compact { .. } => Tick::Compact,
         Input::Persisted(_) => Tick::Sync,
     })

@@ -10,7 +10,7 @@ use siphasher::sip::SipHasher13;
 
 use super::server::Server;
 
-/// Number of the first advances of commitIndex that are kept in full. All advances are counted.
+/// Number of commitIndex advances at the start of a run that the report lists. Most later ones are only counted.
 const FIRST_ADVANCES: usize = 20;
 
 /// Numbers from a replay. The field names are those of the JSON report.

@@ -13,7 +13,7 @@ use raftlab_model::{Check, Ghosts, NO_GROWTH, NO_PANIC, Observed, Property, Verd
 use super::applied_log::AppliedLog;
 use super::server::Server;
 
-/// The moment at which a property is checked.
+/// The kind of event in a replay that triggers the check of a property.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum When {
     /// Every step. Covers the entries that it changed.
@@ -32,9 +32,9 @@ pub enum When {
     Change,
     /// A snapshot replaces entries. The state machine of the real process is replayed for this.
     Snapshot,
-    /// The core takes an input.
+    /// Every input that is replayed through the core. Used to check that the core does not panic.
     Replay,
-    /// Never, for this reason.
+    /// The property is never checked in a recorded run. The text says why.
     Never(&'static str),
 }
 
@@ -85,7 +85,7 @@ pub fn when(property: &Property) -> When {
         Some((_, when)) => *when,
         // A test checks that no property is missing from the list.
         None if property.is_liveness() => When::Never(LIVENESS),
-        None => When::Never("the list of moments does not contain it"),
+        None => When::Never("it is missing from the judge's table `MOMENTS`"),
     }
 }
 
@@ -134,7 +134,7 @@ impl PropertyChecks {
         std::mem::take(&mut self.new_violations)
     }
 
-    /// Calls `check` for every property of this moment that is not violated yet.
+    /// Calls `check` for every property that `when` triggers and that is not violated yet.
     fn check(&mut self, when: When, mut check: impl FnMut(&'static Property) -> Verdict) {
         for checked in self.all.iter_mut().filter(|checked| checked.when == when && !checked.is_violated) {
             checked.times += 1;
@@ -145,7 +145,7 @@ impl PropertyChecks {
         }
     }
 
-    /// Records `verdict` as the result of a check for every property of this moment.
+    /// Records `verdict` as the result of a check for every property that `when` triggers.
     pub fn record(&mut self, when: When, verdict: &Verdict) {
         self.check(when, |_| verdict.clone());
     }

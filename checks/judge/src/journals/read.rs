@@ -44,7 +44,7 @@ pub enum InputError {
     WrongName {
         /// Name of the file.
         file: String,
-        /// Incarnation that its contents name.
+        /// Server and incarnation number recorded inside the file.
         found: IncarnationId,
     },
     /// The directory has journals of two clusters.
@@ -65,8 +65,8 @@ pub enum InputError {
     /// The end of a journal may be missing.
     #[error("{0} has no end record, and its process is not listed as killed: the journal is incomplete")]
     NoEnd(String),
-    /// A journal does not start with the start of a process.
-    #[error("{0} does not start with the start of a process")]
+    /// The first record of a journal is not the one that a server writes when it starts.
+    #[error("{0} does not begin with a startup record")]
     NoStart(String),
     /// The records of a journal contradict each other.
     #[error("{file}, step {step}: {what}")]
@@ -126,7 +126,7 @@ pub struct Position {
     pub step: u64,
 }
 
-/// The records of one incarnation.
+/// The journal of one incarnation: one process of a server, from its start to its end.
 #[derive(Debug)]
 pub struct Incarnation {
     number: u64,
@@ -238,7 +238,7 @@ pub fn find(
 ///
 /// # Errors
 ///
-/// Fails if one does not start with the start of a process.
+/// Fails if the records of an incarnation do not begin with a startup record.
 pub fn from_records(
     server: NodeId,
     incarnations: Vec<Vec<Record>>,

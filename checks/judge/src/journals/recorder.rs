@@ -76,7 +76,7 @@ impl Observer for Recorder {
 
     fn after_step(&mut self, _: &Raft, _: &Effects) {
         let mut recorded = self.lock();
-        // There is no current step after recovery.
+        // This method is also called after recovery from disk. Then there is no step to record.
         let step = recorded.current_step.take();
         recorded.records.extend(step.map(|step| Record::Step(step, None)));
     }

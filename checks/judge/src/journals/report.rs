@@ -47,7 +47,7 @@ pub struct Report {
 pub struct Totals {
     /// Number of servers with journals.
     pub servers: u64,
-    /// Number of incarnations, each with its own journal.
+    /// Number of server processes (one per start or restart), each with its own journal.
     pub lives: u64,
     /// Number of steps of all cores.
     pub steps: u64,
@@ -81,7 +81,7 @@ pub struct Finding {
 pub enum Kind {
     /// A property was violated.
     Violated,
-    /// A process did something that the core does not do.
+    /// A server's recorded behaviour differs from what the Raft core does when the same inputs are replayed.
     Diverged,
     /// The journals cannot be judged, for example because one is missing or damaged.
     Input,
@@ -175,7 +175,7 @@ impl Report {
             count(leaders, "leadership", "leaderships"),
             count(snapshots, "snapshot", "snapshots"),
         ];
-        // Journals that were refused were not replayed.
+        // `servers` is 0 if the journals were rejected before the replay. Then there are no totals to print.
         let is_replayed = servers > 0;
         if is_replayed {
             let amounts = format!("{} · {:.1} s", amounts.join(" · "), self.seconds);
@@ -222,7 +222,7 @@ impl PropertyReport {
 }
 
 impl Finding {
-    /// Creates the finding for journals that prove nothing.
+    /// Creates the finding for journals that cannot be checked, for example because one is missing or damaged.
     pub fn of_input(error: &InputError) -> Finding {
         Finding { kind: Kind::Input, position: None, property: None, message: error.to_string() }
     }

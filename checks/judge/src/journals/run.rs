@@ -68,9 +68,9 @@ impl Position {
 /// The reason why a replay stops before the journals end.
 #[derive(Debug)]
 pub enum Stop {
-    /// The journals prove nothing.
+    /// The journals cannot be checked: one is missing, damaged or contradictory.
     Input(InputError),
-    /// A process has diverged from the core. Its later steps prove nothing.
+    /// A server's recorded output differs from that of the replayed core, so its later steps cannot be checked.
     Diverged(Finding),
 }
 
@@ -277,7 +277,7 @@ impl Run {
             Some(Record::Unfinished(taken)) => self.step(at, taken, RecordedOutcome::Panic),
             Some(Record::Batch) => {
                 let batch = self.servers.get_mut(&id).map(Server::start_write);
-                match batch.unwrap_or(Err("a disk write starts before the process")) {
+                match batch.unwrap_or(Err("a disk write starts before the server has started")) {
                     Ok(result) => {
                         self.process_output(at, &result);
                         if let Some(events) = &mut self.events {
@@ -355,12 +355,13 @@ impl Run {
         Ok(result)
     }
 
-    /// Checks that the previous incarnation can have left this disk. If not, returns what is wrong, in a sentence.
+    /// Checks that a restarted server found a disk that its previous process can have left behind. If not, returns what
+    /// is wrong, in a sentence.
     fn check_disk(&mut self, at: Position, began: &CoreStart) -> Option<String> {
         let found = &began.durable;
         let server = self.servers.get(&at.id)?;
-        // A server that begins to use leases writes its promise before its core starts: an older version may have made
-        // one without writing it.
+        // The disk may have gained a lease promise (how long the server refuses to vote). A server with leases writes
+        // it before its core starts, because an older version may have promised without writing it down.
         let is_added = began.config.features.lease().is_some_and(|lease| lease.promise == found.promise);
         let before = Durable { promise: Span(0), ..found.clone() };
         if server.can_contain_after_crash(found) || is_added && server.can_contain_after_crash(&before) {

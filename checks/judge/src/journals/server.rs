@@ -21,7 +21,7 @@ pub struct Server {
     pub raft: Raft,
     /// Core before the last step.
     pub before: Raft,
-    /// Contents of the disk, as far as it has confirmed them.
+    /// Contents of the disk, counting only the writes that it has confirmed as synced.
     pub disk: Durable,
     /// Batch that the disk is writing.
     writing: Option<Effects>,
@@ -53,7 +53,7 @@ pub struct Divergence {
 pub enum RecordedOutcome<'a> {
     /// Fingerprint of the output.
     Outcome(&'a Outcome),
-    /// No outcome: the recorded process ran this very core.
+    /// No output was recorded: a simulated server runs the same build of the core as the replay.
     Unrecorded,
     /// Panic of the process.
     Panic,
@@ -234,7 +234,7 @@ impl Server {
         drop(self.before.step(step.now, step.input));
     }
 
-    /// Releases what may happen at once, and keeps the rest until the disk is done, as a replica does.
+    /// Returns the `effects` that need not wait for fsync, and queues the rest for the disk, as a real server does.
     fn take(&mut self, mut effects: Effects) -> StepResult {
         let mut result = StepResult {
             sent: effects.take_at_once(),
@@ -272,7 +272,7 @@ impl Server {
         Observed { raft, disk, ghosts, applied, machine: None, after, is_synced, history: Some(history) }
     }
 
-    /// Returns the ghost variables, without the applied entries.
+    /// Returns the history that properties read (ghost variables), such as the terms led. Omits the applied entries.
     pub fn ghosts(&self) -> Ghosts {
         Ghosts {
             led_terms: self.led_terms.clone(),

@@ -32,18 +32,19 @@ const STATES_MAX: usize = 20_000;
 /// Operations on one key that have no valid order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Evidence {
-    /// The operations, by start.
+    /// The operations, sorted by start time.
     pub operations: Vec<Operation>,
     /// Explanation, in one sentence.
     pub why: String,
-    /// True if every operation is needed. If not, the limit of searches was reached first.
+    /// True if every operation is needed to show the violation. False if shrinking stopped at its limit of searches.
     pub is_minimal: bool,
     /// True if a read returned a value that the key no longer had.
     pub is_stale_read: bool,
 }
 
 impl Evidence {
-    /// Finds the evidence. `ops` are the same operations as `operations`, in the form for the search.
+    /// Finds a small subset of `operations` that is still not linearizable. `ops` are the same operations as
+    /// `operations`, in the form for the search.
     pub(super) fn find(operations: &[&Operation], ops: &[Op]) -> Evidence {
         let mut shrinker = Shrinker { tests_left: TESTS_MAX };
         let mut minimal = shrinker.shrink(ops);
@@ -96,7 +97,7 @@ impl Shrinker {
         decide(ops, Budget { deadline: None, states_max: STATES_MAX }) == Decision::None
     }
 
-    /// Cuts the history at the earliest end of an operation up to which there is already no valid order.
+    /// Returns the shortest prefix of the history that is not linearizable, by binary search over the end times.
     fn cut_end(&mut self, ops: &[Op]) -> Vec<Op> {
         let mut ends: Vec<u64> = ops.iter().filter(|op| op.is_required).map(|op| op.end).collect();
         ends.sort_unstable();
@@ -115,7 +116,7 @@ impl Shrinker {
         minimal
     }
 
-    /// Turns cas operations into puts, where there is still no valid order. Returns whether any changed.
+    /// Simplifies each cas to a put if `ops` then still have no valid order. Returns whether any changed.
     fn drop_expected_values(&mut self, ops: &mut [Op]) -> bool {
         let mut is_changed = false;
         for at in 0..ops.len() {
@@ -133,8 +134,8 @@ impl Shrinker {
     }
 }
 
-/// Returns a likely minimum, if the times alone show that an observed value is impossible: the observer, the closest
-/// write of that value, and a write between the two.
+/// Returns a likely counterexample if the times alone show that an operation read an impossible value: that operation,
+/// the closest write of the value, and a write between the two.
 fn timing_conflict(ops: &[Op]) -> Option<Vec<Op>> {
     let failed = resolve(&mut ops.to_vec()).err()?;
     let observer = *ops.iter().find(|op| op.id == failed)?;
@@ -146,7 +147,7 @@ fn timing_conflict(ops: &[Op]) -> Option<Vec<Op>> {
         op.is_required && !op.is_read() && is_behind && op.end < observer.start
     };
     let between = ops.iter().filter(is_between).max_by_key(|op| op.end);
-    // A write stays valid without its expected value.
+    // Treat a cas as a put. Dropping its condition cannot create a violation.
     let without_expected = |op: &Op| Op { observes: None, ..*op };
     let reader = Op { writes: None, ..observer };
     Some(

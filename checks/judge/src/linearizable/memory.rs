@@ -1,16 +1,17 @@
 //! The dead ends of a search, so that none is explored twice.
 //!
-//! An optional operation can be used only once. So if a state is a dead end, it stays one when more optional operations
-//! are already used. Among states that differ only in that, those with the fewest used operations are kept.
+//! An optional operation (one with an unknown outcome) can be used only once. So if a state is a dead end, it stays one
+//! when more optional operations are already used. Among states that differ only in that, those with the fewest used
+//! operations are kept.
 
 use std::collections::HashMap;
 
 use smallvec::SmallVec;
 
-/// One bit for each optional operation: whether it has been used.
+/// One bit for each operation with an unknown outcome: set if the search has placed it in the order.
 pub type Used = Box<[u64]>;
 
-/// The known dead ends.
+/// States of the search that are known to lead to no valid order.
 #[derive(Debug, Default)]
 pub struct DeadEnds {
     dead: HashMap<u128, SmallVec<[Used; 1]>>,

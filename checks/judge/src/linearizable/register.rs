@@ -11,7 +11,7 @@ pub struct Value(pub u32);
 /// No value. Every key starts like this.
 pub const ABSENT: Value = Value(0);
 
-/// End of an operation that may still take effect.
+/// End time of an operation with an unknown outcome, which may still take effect.
 pub const NEVER: u64 = u64::MAX;
 
 /// An operation. At one moment between its start and its end, it observes the current value and writes a new one.
@@ -90,8 +90,8 @@ impl<'a> ValueNumbers<'a> {
             (_, Outcome::Failed) => None,
             (_, Outcome::Read(value)) => Some((Some(self.value(value.as_deref())), None)),
             (Action::Cas { expected, .. }, Outcome::Unequal(seen)) if expected == seen => {
-                // A cas cannot fail if it finds the expected value. A value that no operation writes makes
-                // this impossible.
+                // A cas cannot fail if it finds the expected value. Treat it as a read of a value that no operation
+                // writes, so that the search reports a violation.
                 Some((Some(self.new_value()), None))
             }
             (_, Outcome::Unequal(seen)) => Some((Some(self.value(seen.as_deref())), None)),

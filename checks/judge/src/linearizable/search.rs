@@ -41,7 +41,7 @@ use super::memory::{DeadEnds, Used};
 use super::register::{ABSENT, NEVER, Op, Value, values};
 use super::sources::resolve;
 
-/// Number of states between two looks at the clock.
+/// Number of states that the search visits between two checks of its deadline.
 const STATES_PER_CLOCK_CHECK: usize = 256;
 
 /// Limits for one search.
@@ -56,7 +56,7 @@ pub struct Budget {
 /// The result of a search.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Decision {
-    /// The `id` values of the operations in a valid order. Optional operations may be missing.
+    /// The `id` values of the operations in a valid order. Those with an unknown outcome may be missing.
     Order(Vec<usize>),
     /// There is no valid order.
     None,
@@ -103,11 +103,11 @@ fn is_valid_order(ops: &[Op], order: &[usize]) -> bool {
 #[derive(Clone, Copy, Debug, Default)]
 struct Remaining {
     writers: usize,
-    /// Required operations that observe the value.
+    /// Number of operations that read the value and are known to have taken effect.
     observers: usize,
-    /// Required operations that observe the value and replace it.
+    /// Number of cas operations that replace the value and are known to have taken effect.
     swaps: usize,
-    /// Optional operations that observe the value and replace it.
+    /// Number of cas operations that would replace the value, but whose outcome is unknown.
     optional_swaps: usize,
 }
 
@@ -115,24 +115,24 @@ struct Remaining {
 struct Search<'a> {
     ops: &'a [Op],
     by_start: Links,
-    /// Remaining required operations, by end.
+    /// Operations that must still be placed in the order, sorted by end time.
     by_end: Links,
     remaining: Vec<Remaining>,
     required_remaining: usize,
     is_taken: Vec<bool>,
-    /// Operations that observe each value, by start.
+    /// Operations that observe each value, sorted by start time.
     observers: Vec<Vec<usize>>,
     value: Value,
     key: u128,
     op_keys: Vec<u128>,
     value_keys: Vec<u128>,
-    /// Optional operations. The position here is the bit in `used`.
+    /// Operations with an unknown outcome, as indexes into `ops`. The n-th one has bit n of `used`.
     optional: Vec<usize>,
     used: Used,
     dead_ends: DeadEnds,
     /// Operations taken so far, in order.
     taken: Vec<usize>,
-    /// Number of the last block that each value belonged to.
+    /// Visited marks of `examine_block`: for each value, the `block_number` of the last call that visited it.
     last_block: Vec<u64>,
     block_number: u64,
 }
@@ -147,9 +147,9 @@ struct State {
     choices: Vec<usize>,
 }
 
-/// The block of a write, as far as it is known.
+/// Facts about a block: a write and all operations that observe its value, continued through any cas among them.
 struct Block {
-    /// True if nothing else writes the values of the block, and all its observers are required.
+    /// True if nothing else writes the values of the block, and all operations that observe them took effect.
     is_complete: bool,
     /// False if the block certainly cannot come next.
     is_possible: bool,
@@ -167,7 +167,7 @@ impl<'a> Search<'a> {
             }
         }
         let optional: Vec<usize> = (0..ops.len()).filter(|at| !ops[*at].is_required).collect();
-        // The seed depends on the number of operations, so that a shrunk history gets other numbers: see
+        // The seed depends on the number of operations, so that a shrunk history gets other random hash keys: see
         // "Memory" above.
         let mut rng = ChaCha8Rng::seed_from_u64(ops.len() as u64);
         let mut key = || u128::from(rng.next_u64()) << 64 | u128::from(rng.next_u64());
@@ -252,7 +252,7 @@ impl<'a> Search<'a> {
     /// Takes all reads of the current value that can come next.
     fn take_reads(&mut self) {
         let mut next = self.by_start.first();
-        // Taking a read can only move the first end to a later time.
+        // One pass suffices: taking a read can only increase `first_end`, which admits more of the later reads.
         while let Some(at) = next.filter(|at| self.ops[*at].start <= self.first_end()) {
             let op = &self.ops[at];
             next = self.by_start.after(at);
@@ -365,7 +365,7 @@ impl<'a> Search<'a> {
         remaining
     }
 
-    /// Examines the block that starts with operation `first`.
+    /// Checks whether the write `first` and the operations that observe its value (its block) can come next.
     fn examine_block(&mut self, first: usize) -> Block {
         self.block_number += 1;
         let (mut last, mut latest_start) = (first, self.ops[first].start);
@@ -402,8 +402,8 @@ impl<'a> Search<'a> {
     }
 }
 
-/// An operation to try, in the order of preference: required ones first, then by the earliest end of the operation
-/// itself and of those that wait for its value.
+/// An operation to try: whether its outcome is unknown, the earliest end time of itself and of the operations that wait
+/// for its value, and its index. The smallest tuple is tried first.
 type Choice = (bool, u64, usize);
 
 /// Adds a choice. Of two operations with the same effect, only the one that ends first is kept.

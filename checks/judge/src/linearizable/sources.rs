@@ -9,7 +9,7 @@ use super::register::{ABSENT, NEVER, Op, Value, values};
 /// Maximum number of rounds in [`resolve`]. What they do not find out is left to the search.
 const ROUNDS_MAX: usize = 16;
 
-/// Times of the required writes, which show from when on a value is certainly overwritten.
+/// Times of the writes that are known to have taken effect. They show by when a value is certainly overwritten.
 #[derive(Debug)]
 pub struct Overwrites {
     /// Starts of the required writes, in ascending order.
@@ -18,14 +18,14 @@ pub struct Overwrites {
     ends: Vec<u64>,
 }
 
-/// Writes by value.
+/// Writes grouped by value, to look up which of them a read can have seen.
 #[derive(Debug)]
 pub struct Sources {
     overwrites: Overwrites,
     writes: Vec<Writes>,
 }
 
-/// The writes of one value, by end.
+/// The writes of one value, sorted by end time.
 #[derive(Clone, Debug, Default)]
 struct Writes {
     ops: Vec<usize>,
@@ -142,7 +142,7 @@ pub fn resolve(ops: &mut Vec<Op>) -> Result<(), usize> {
     Ok(())
 }
 
-/// Gives different numbers to equal values that cannot be confused.
+/// Renumbers values, so that unrelated writes of the same value count as writes of different values.
 ///
 /// Two writes of the same value are related only if one observer can have seen either of them, directly or through
 /// others. For example, every delete writes "no value", but mostly a reader can have seen only one of these deletes.
@@ -171,7 +171,7 @@ fn split_values(ops: &mut Vec<Op>) {
     };
     for at in 0..ops.len() {
         ops[at].writes = ops[at].writes.map(|_| number_of(at));
-        // An optional operation without a possible source did not take effect.
+        // A cas with an unknown outcome did not take effect if it cannot have seen its expected value.
         let has_no_source = ops[at].observes.is_some() && observes[at].is_none();
         debug_assert!(!has_no_source || !ops[at].is_required, "a required operation has a possible source");
         ops[at].observes = observes[at].map(&mut number_of);
@@ -202,8 +202,8 @@ impl UnionFind {
     }
 }
 
-/// Uses the fact that `source` is the only possible source of `observer`: it took effect, and before `observer` did.
-/// Returns whether that is new.
+/// Narrows the time intervals of two operations, given that `observer` can only have read from the write `source`. That
+/// write must then have taken effect, and before `observer`. Returns whether either operation changed.
 fn narrow(ops: &mut [Op], source: usize, observer: usize) -> bool {
     let (before, after) = (ops[source], ops[observer]);
     ops[source].is_required = true;
@@ -212,8 +212,8 @@ fn narrow(ops: &mut [Op], source: usize, observer: usize) -> bool {
     (ops[source], ops[observer]) != (before, after)
 }
 
-/// Removes optional operations that no other operation can have seen. If there is a valid order with them, there is one
-/// without them. Returns whether any were removed.
+/// Removes operations with an unknown outcome that no other operation can have seen. If there is a valid order with
+/// them, there is one without them. Returns whether any were removed.
 fn drop_unseen(ops: &mut Vec<Op>) -> bool {
     let mut last_seen = vec![None; values(ops)];
     for op in ops.iter() {

@@ -113,7 +113,7 @@ fn an_incomplete_journal_in_memory_is_refused() {
     journals.get_mut(&NodeId(1)).unwrap()[1].remove(0);
     let report = replay(journals.clone(), &Options::default());
     assert_eq!(report.exit, 65);
-    assert!(findings(&report).contains("n1-2.journal does not start with the start of a process"));
+    assert!(findings(&report).contains("n1-2.journal does not begin with a startup record"));
     journals.remove(&NodeId(1));
     assert_eq!(replay(journals, &Options::default()).exit, 65);
     assert_eq!(

@@ -95,7 +95,7 @@ fn errors_name_the_line() {
 fn an_invalid_operation_is_refused() {
     assert_eq!(
         operation_error(&PUT.replace("25", "9")),
-        "line 2: it ends at 9 µs, before its start at 10 µs"
+        "line 2: the operation ends at 9 µs, before its start at 10 µs"
     );
     assert_eq!(
         operation_error(&PUT.replace("25", "null")),
@@ -103,11 +103,11 @@ fn an_invalid_operation_is_refused() {
     );
     assert!(operation_error(&PUT.replace(r#","end_us":25"#, "")).contains("missing field `end_us`"));
     assert!(operation_error(&PUT.replace("done", "perhaps")).contains("unknown variant `perhaps`"));
-    assert!(operation_error(&PUT.replace("put", "get")).contains("neither `argument` nor `expected`"));
+    assert!(operation_error(&PUT.replace("put", "get")).contains("not have `argument` or `expected`"));
     assert!(operation_error(&PUT.replace("put", "cas")).contains("`expected` and `argument`"));
     assert!(operation_error(&PUT.replace(r#""a""#, "null")).contains("a put needs an `argument`"));
     let with = |fields: &str| operation_error(&PUT.replace(r#""outcome""#, &format!("{fields},\"outcome\"")));
-    assert!(with(r#""value":"a""#).contains("neither `value` nor `swapped`"));
+    assert!(with(r#""value":"a""#).contains("not have `value` or `swapped`"));
     assert!(with(r#""colour":"a""#).contains("unknown field `colour`"));
     let get = r#"{"client":1,"key":"k","op":"get","start_us":1,"end_us":2,"outcome":"done"}"#;
     assert!(operation_error(get).contains("a completed get needs a `value`"));

@@ -1,4 +1,4 @@
-//! The command for clusters that run.
+//! The program `lab`, which runs simulated and live clusters.
 
 use std::ffi::OsString;
 use std::process::ExitCode;

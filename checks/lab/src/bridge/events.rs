@@ -11,7 +11,7 @@ use super::translation::{self, Translation};
 
 type Outcome = Result<(), Impossible>;
 
-/// An event of the model, with the details that it leaves out.
+/// Details that a real node needs for an event, and that the model's event leaves out.
 #[derive(Clone, Copy, Debug)]
 pub struct ModelEvent<'a> {
     pub event: &'a Event,
@@ -176,7 +176,7 @@ impl SteppedNode {
         }))
     }
 
-    /// Fires the election timer. During a lease promise, a server starts no election.
+    /// Fires the election timer. A server starts no election while it has promised to respect its leader's lease.
     fn campaign(&mut self, effects: &mut Effects) -> Outcome {
         if !self.raft().may_campaign() {
             return Err(Impossible(format!("{} starts no election: it is not a voter", self.id)));
@@ -208,7 +208,7 @@ impl SteppedNode {
         self.inject_replies(&before, None, effects)
     }
 
-    /// Advances the clock by one tick. A promise that has expired ends.
+    /// Advances the clock by one tick. Ends the server's promise to respect its leader's lease, if that has expired.
     fn advance_clock(&mut self, effects: &mut Effects) -> Outcome {
         if self.view.clock.stopped {
             return Ok(());

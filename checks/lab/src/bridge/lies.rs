@@ -1,4 +1,4 @@
-//! The model's host bugs around a real node: which ones are possible there, and how they behave.
+//! Host bugs (deliberate bugs in the program around the Raft core): which ones a real node can have, and how.
 
 use std::fmt;
 
@@ -119,7 +119,7 @@ pub fn also_hears(
         .collect()
 }
 
-/// Changes a vote request that was already checked, so that the voter's log no longer matters.
+/// Raises the last log entry in a vote request to at least the voter's, so that it passes the up-to-date check.
 pub fn grants_unchecked(raft: &Raft, message: &mut Message) {
     if let Body::RequestVote { last, .. } = &mut message.body {
         *last = raft.log().last().max(*last);

@@ -237,7 +237,7 @@ impl Cluster<'_> {
         let real = &self.nodes.iter().find(|node| node.id == id)?.view.raft;
         let model = &expected.raft;
         let of = |raft: &Raft| (raft.term(), raft.voted_for(), story::role(raft.role()), raft.commit());
-        // Snapshots are not compared: without some rules, a node installs bytes that no server took.
+        // Snapshots are not compared: with some rules disabled, a node installs a snapshot that no server created.
         let same = of(real) == of(model) && real.log() == model.log();
         (!same).then(|| format!("the real {id} is {real}, but the model's is {model}"))
     }

@@ -1,4 +1,4 @@
-//! A real node over its log and disk that moves only when a trace says so.
+//! A real node, with its log and disk, that takes a step only when a trace says so.
 //!
 //! It also shows itself as a server of the model, so that the model's properties can judge it: its core, what its disk
 //! would contain after a crash now, and the ghost variables.
@@ -35,7 +35,7 @@ pub struct SteppedNode {
     pub id: NodeId,
     /// The node as a server of the model.
     pub view: Server,
-    /// Host bug around the node.
+    /// Deliberate bug in the program around the Raft core, if any.
     pub(super) bug: Option<HostBug>,
     bounds: Bounds,
     config: Config,
@@ -250,7 +250,7 @@ impl SteppedNode {
         let applied_now = self.view.raft.log().between(self.view.applied, applied).to_vec();
         self.view.apply(&applied_now, None);
         self.view.note_committed();
-        // Only whether there is a batch matters to the properties.
+        // The properties only need to know whether any write is unsynced, not which.
         let is_synced = self.writing().is_empty() && self.unsynced.is_empty();
         self.view.writing = (!is_synced).then(raftlab_core::Effects::default);
         // A single voter is elected and commits in one step.
@@ -291,7 +291,7 @@ impl SteppedNode {
     }
 }
 
-/// The fate of a write that the disk confirms.
+/// Whether a write that the disk confirms is really written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum DiskWrite {
     /// The data is written.

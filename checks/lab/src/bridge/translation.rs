@@ -73,7 +73,7 @@ impl Translation {
         self.snapshots.push(SnapshotPair { last, real: Arc::clone(real), model });
     }
 
-    /// Converts a message.
+    /// Converts a real node's message to that of the model.
     pub fn message(&self, message: &Message) -> Message {
         let mut translated = message.renamed(self);
         match &mut translated.body {

@@ -163,7 +163,7 @@ pub trait Backend: fmt::Debug + Send + Sync {
     /// Stops the clients, and waits until they have stopped.
     fn stop_load(&self) -> Pending<'_, ()>;
 
-    /// Returns why a measurement would say nothing now, if so.
+    /// Returns the reason if a measurement of throughput and latency would be meaningless now.
     fn cannot_measure(&self) -> Option<String> {
         None
     }

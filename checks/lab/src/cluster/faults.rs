@@ -170,7 +170,7 @@ async fn carry_out(cluster: &Cluster, fault: &Fault, is_required: bool) -> Resul
         match backend.inject(injection).await {
             Ok(detail) => details.extend(detail),
             Err(failure) => {
-                // Nothing has to take effect. The servers will report their counts again.
+                // The injection failed, so stop expecting the fault to fire. Servers report their counts again.
                 *run.fault_counts() = before;
                 return Err(failure);
             }

@@ -202,7 +202,7 @@ impl Workload {
             requests.in_progress.iter().map(|(number, own)| (*number, is_read(own))).collect()
         };
         for (number, is_read) in in_progress {
-            // A read has no effect, so it cannot have an unknown one.
+            // A read changes nothing, so without a response it counts as failed, not as unknown.
             let outcome = if is_read { Outcome::Failed } else { Outcome::Unknown };
             self.end_request(number, now_us, outcome, Some("the run ended before the response".into()));
         }

@@ -36,7 +36,7 @@ pub struct Measuring {
 }
 
 impl Measuring {
-    /// Starts a window. Returns its number, and the keys that have no value yet.
+    /// Starts a measurement window. Returns its number, and the keys that have no value yet.
     pub fn begin(&mut self, measure: &Measure) -> (u64, Range<u32>) {
         self.windows += 1;
         (self.windows, self.filled..measure.keys)

@@ -108,7 +108,7 @@ impl<S: System> Processes<S> {
     pub fn new(run: Arc<Recording>, system: S) -> Result<Processes<S>, Failure> {
         let program = std::env::current_exe();
         Ok(Processes {
-            program: program.map_err(|error| Failure::io(format!("this program's file: {error}")))?,
+            program: program.map_err(|error| Failure::io(format!("cannot locate `lab`: {error}")))?,
             token: format!("lab-{:x}-{:x}", run.now().unix_us, std::process::id()),
             flags: Mutex::new(run.settings.flags.clone()),
             servers: Mutex::default(),
@@ -180,7 +180,7 @@ impl<S: System> Processes<S> {
 }
 
 impl Server {
-    /// Returns the directory of the log. `default` is its place in the data directory, unless it was moved.
+    /// Returns the directory of the log: where it was moved to, or else `default` inside the data directory.
     fn log_dir(&self, default: &str) -> PathBuf {
         self.wal_dir.clone().unwrap_or_else(|| self.data_dir.join(default))
     }

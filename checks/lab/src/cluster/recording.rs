@@ -171,8 +171,8 @@ impl Recording {
         });
     }
 
-    /// Records that a server crashed or was killed, so its journal has no end. `incarnation` is only used if the server
-    /// has no journal: otherwise the number of its latest journal is.
+    /// Records that a server crashed or was killed, so its journal has no end marker. The crash is attributed to the
+    /// incarnation of the server's latest journal, or to `incarnation` if it has no journal.
     pub fn add_crash(
         &self,
         moment: Moment,

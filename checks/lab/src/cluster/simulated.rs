@@ -128,7 +128,7 @@ pub fn inject(world: &mut World, operator: ClientId, injection: &Injection) -> O
                 if world.server(*server).is_none() {
                     world.add(*server, JoinMode::Joining);
                 }
-                // A server that does not start can still be proposed.
+                // Adding the server is proposed even if it fails to start.
                 let _ = world.start(*server);
             }
             world.request_with_timeout(operator, change_request(*proposal), PROPOSAL_TIMEOUT);

@@ -148,7 +148,7 @@ impl Confidence {
 pub fn argue(facts: &Facts, causes: impl Iterator<Item = &'static Cause>) -> Vec<Argued> {
     let argue = |cause: &'static Cause| {
         let mut argument = (cause.argue)(facts);
-        // Missing data proves nothing.
+        // A cause is not ruled out if the data that would show it is missing.
         argument.missing = facts.lacks(cause.needs).filter(|_| argument.pro.is_empty());
         if argument.missing.is_some() {
             argument.contra.clear();

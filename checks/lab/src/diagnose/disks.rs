@@ -27,7 +27,7 @@ pub struct Disk {
 /// A slow period matters if it lasts at least this many election timeouts.
 const SLOW_ELECTIONS: u64 = 2;
 
-/// Number of slow fsyncs between two scrapes of etcd from which on they are no outliers.
+/// Minimum number of slow fsyncs between two scrapes of etcd that cannot be dismissed as outliers.
 const OUTLIERS: u64 = 5;
 
 /// Number of fast fsyncs that end a slow period of etcd.
@@ -144,14 +144,14 @@ fn returned(one: &Sample, next: &Sample) -> Option<(u64, u64)> {
 /// Returns the latency of the slowest fsync between two scrapes, in microseconds. `None` if none returned.
 fn longest(one: &Sample, next: &Sample, heartbeat_us: u64) -> Option<u64> {
     let Some((count, sum)) = returned(one, next) else {
-        // This is the upper bound of a bucket. An fsync may have taken half of that.
+        // The p99 is the upper bound of a histogram bucket. The fsync may have taken only half as long.
         return next.fsync_p99_us.filter(|p99| p99 / 2 >= heartbeat_us);
     };
     // The mean hides one slow fsync among many fast ones. The 99th percentile shows it, unless there were too many, and an
     // fsync that was already running shows in the total.
     let p99 = next.fsync_p99_us.filter(|p99| Some(*p99) > one.fsync_p99_us && *p99 <= sum);
     let longest = p99.unwrap_or(0).max(under_way(one, next, sum));
-    // If 1 % of the fsyncs were slow, so was the 99th percentile. They make up most of the total.
+    // If at least 1 % of the fsyncs were slow, they make up most of the total: divide it by their number.
     let slowest = delta(one.slow_fsyncs, next.slow_fsyncs).filter(|slow| slow * 100 >= count);
     let longest = longest.max(slowest.and_then(|slow| sum.checked_div(slow)).unwrap_or(0));
     sum.checked_div(count).map(|mean| mean.max(longest))
@@ -202,7 +202,7 @@ fn stalls<'a>(own: &Series, election_us: u64, leads: impl Fn(u64) -> Option<&'a 
     }
     let stall = |flat: Idle<'_>| {
         let span = Span { from_us: flat.first.at_us, until_us: flat.last.at_us };
-        // Work seen only at the start may have been finished before the first scrape.
+        // Require pending writes in the second half of the period: earlier ones may have been synced already.
         let has_waited =
             flat.is_stuck || flat.worked_us.is_some_and(|at_us| at_us >= span.from_us + span.us() / 2);
         (has_waited && span.us() >= election_us * STALL_ELECTIONS && has_hung(own, span)).then_some(span)

@@ -42,7 +42,7 @@ pub fn deposed(
 fn rival(leader: &Leadership, series: &[Series], events: &[EventLine], election_us: u64) -> Option<Deposed> {
     let own = series.iter().find(|own| own.server == leader.server)?;
     let end_us = leader.span.until_us;
-    // It kept running, in a higher term, and had a majority until then.
+    // A leader counts as deposed only if it kept running, moved to a higher term, and had a majority until then.
     let after = own.answers().find(|sample| sample.at_us >= end_us)?;
     let before =
         own.answers().filter(|sample| sample.at_us < end_us && sample.role == Some(Role::Leader)).last()?;

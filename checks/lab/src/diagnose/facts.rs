@@ -61,13 +61,13 @@ pub struct Facts {
     pub clock_errors: Vec<ClockError>,
     /// The system that the diagnosis is about.
     pub system: System,
-    /// True if the terms are known. Otherwise they only count leaderships.
+    /// True if the servers' real terms are known. Otherwise, each new leadership gets the next number as its term.
     pub has_terms: bool,
     /// Lines of logs that are evidence, ordered by time.
     pub remarks: Vec<Remark>,
     /// Periods in which followers lagged behind. Only for systems that do not report it.
     pub lags: Vec<Lag>,
-    /// Writes that waited although nothing was broken. Only for other systems, whose clients are unknown.
+    /// Writes that waited although nothing was broken. Only for other systems, which provide no results of clients.
     pub backlog: Option<Backlog>,
     /// Results of the clients' operations, one entry per second.
     pub load: Vec<Second>,
@@ -143,7 +143,7 @@ impl Facts {
             is_timing_said: heartbeat.is_some() && election.is_some(),
             leaderless: {
                 let mut gaps = leaders::leaderless(&leaderships, &series, input.system, span);
-                // There is always a moment between two leaders.
+                // Ignore short gaps: every change of leader has a moment without one.
                 gaps.retain(|gap| gap.us() >= heartbeat_us || *gap == span);
                 gaps
             },
@@ -186,7 +186,7 @@ impl Facts {
         if !has_answers {
             return Some("metrics");
         }
-        // A follower alone shows that there is a leader, but not how it works.
+        // A follower's metrics show that there is a leader, but not whether that leader is healthy.
         (self.leaderships.is_empty() && self.leaderless.is_empty()).then_some("the leader's metrics")
     }
 

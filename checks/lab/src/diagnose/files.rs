@@ -74,7 +74,7 @@ pub fn read(paths: &[std::path::PathBuf], input: &mut Input) -> Result<Vec<Log>,
 fn origin(path: &Path) -> (String, u64) {
     let stem = path.file_stem().map_or_else(|| "server".into(), |stem| stem.to_string_lossy().into_owned());
     let time = stem.rsplit_once(['-', '_', '@']).and_then(|(server, time)| {
-        // A fraction may follow the seconds, or there are milliseconds.
+        // The time in the file name is in seconds, possibly with a fraction, or in milliseconds.
         let (seconds, fraction) = time.split_once('.').unwrap_or((time, ""));
         let digits: String = [seconds, fraction].concat();
         let is_time = seconds.len() >= 10 && digits.bytes().all(|digit| digit.is_ascii_digit());

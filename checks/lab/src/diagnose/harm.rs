@@ -11,8 +11,7 @@ use crate::run::clock::Span;
 use crate::run::files::Second;
 use crate::run::roles::Leadership;
 
-/// Number of seconds with slow operations from which on they count as impact. A single one may be a hiccup of the
-/// machine.
+/// Minimum number of seconds with slow operations that counts as impact. A single one may be noise.
 const SLOW_SECONDS_MIN: usize = 2;
 
 /// Clock drift that leases tolerate, as a fraction of the correct speed.
@@ -76,8 +75,8 @@ pub fn harm(facts: &Facts) -> Vec<String> {
     harm
 }
 
-/// Returns what endangers another system. Its clients are unknown, so a slow disk or a missing server counts even if it
-/// recovered.
+/// Returns problems that count as impact in another system, such as etcd. There are no results of clients, so a slow
+/// disk or a missing server counts even if it recovered.
 fn risks(facts: &Facts) -> Vec<String> {
     let mut risks = Vec::new();
     let is_past =

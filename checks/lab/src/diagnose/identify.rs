@@ -10,7 +10,7 @@ use super::systems::{self, System};
 use crate::run::files::EventLine;
 use crate::run::sample::{Role, Sample};
 
-/// A page shows a role that was taken after the request was sent, but not much later.
+/// Maximum time from a scrape's request to its answer, in microseconds. The server may become leader in between.
 const LATE_US: u64 = 1_000_000;
 
 /// Gives each member one name, adds the logs, and completes roles and terms.
@@ -115,7 +115,7 @@ fn terms_of_logs(input: &mut Input) {
             Some(Role::Leader) => last(at_us + LATE_US, &|event| is_own(event) && leads(event)),
             _ => last(at_us, &is_own),
         };
-        // The log may start later. Only a candidate or a leader has raised the term.
+        // If the log starts after the sample, use the next event's term, minus one unless that event is a pre-vote.
         let before = || {
             let next = events.iter().find(|event| event.at_us > at_us)?;
             let has_risen = next.role() != Some(Role::PreCandidate);

@@ -28,7 +28,8 @@ pub struct Input {
     pub remarks: Vec<Remark>,
     /// The system that the metrics and logs are from.
     pub system: System,
-    /// True if the terms of the samples are those of the servers. Otherwise they only count leaderships.
+    /// True if the samples have the servers' real terms. Otherwise, each new leadership gets the next number as its
+    /// term.
     pub has_terms: bool,
     /// Descriptions of the sources that were read.
     pub read: Vec<String>,
@@ -39,7 +40,7 @@ pub struct Input {
 /// Sources of the input, as the arguments name them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Sources {
-    /// The directory of a run. Then there is nothing else.
+    /// The directory of a run. If it is set, no other source is read.
     pub run: Option<PathBuf>,
     /// Files with metrics or logs.
     pub files: Vec<PathBuf>,

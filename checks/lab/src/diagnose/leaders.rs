@@ -43,13 +43,13 @@ impl Change {
     }
 }
 
-/// Returns all leaderships, ordered by start. A silence ends a leadership, unless the server still leads after it.
+/// Returns all leaderships, ordered by start. One ends when its server stops answering, unless it still leads later.
 pub fn leaderships(input: &Input, series: &[Series], end_us: u64) -> Vec<Leadership> {
     let timeline = |own: &Series| {
         let events = input.events.iter().filter(|event| event.event.server == own.server);
         let samples = own.answers().filter(|sample| !own.is_silent(sample.at_us)).map(Observation::Sample);
         let silences = own.silences.iter().map(|silence| Observation::Lost(silence.span.from_us));
-        // An event within a silence is the last thing known for a while, too.
+        // If a server logs an event while it answers no scrapes, its state is unknown again right after the event.
         let heard = events.clone().filter(|event| own.is_silent(event.at_us));
         let lost = heard.map(|event| Observation::Lost(event.at_us));
         let all = events.map(Observation::Event).chain(samples).chain(silences).chain(lost).collect();

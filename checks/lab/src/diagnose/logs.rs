@@ -102,7 +102,7 @@ pub struct Log {
     pub remarks: Vec<Remark>,
 }
 
-/// A log line without its format.
+/// A parsed log line, the same for all formats.
 struct Line {
     at_us: u64,
     host: Option<String>,
@@ -147,7 +147,7 @@ pub fn read(file: &str, server: &str, text: &str) -> Log {
         if let Some(host) = host.filter(|_| log.remarks.is_empty() && log.events.is_empty()) {
             log.server = host;
         }
-        // Some lines of etcd's plain format have no fraction of a second. Their order still tells more.
+        // Some lines of etcd's plain format have only whole seconds. Within a second, keep the order of the lines.
         let at_us = if at_us / 1_000_000 == last_us / 1_000_000 { at_us.max(last_us) } else { at_us };
         last_us = at_us;
         log.raft(at_us, &text, &mut term);

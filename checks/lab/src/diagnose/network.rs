@@ -139,7 +139,7 @@ fn out_of_touch(
         }
         let heard = of_leader.peer(&own.server).and_then(|peer| peer.heard_ms);
         let of_peer = sample.peer(leads).and_then(|peer| peer.heard_ms);
-        // A new leader has not heard every server yet.
+        // No time of last contact does not mean isolation: a new leader has not heard from every server yet.
         let is_out = old(heard) && heard.is_some() || old(of_peer) && of_peer.is_some();
         let age = heard.unwrap_or(0).max(of_peer.unwrap_or(0));
         return is_out.then_some((!old(heard), !old(of_peer), age));

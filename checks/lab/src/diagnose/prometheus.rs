@@ -68,7 +68,7 @@ pub fn query(url: &str, input: &mut Input) -> Result<(), Failure> {
     let end = Moment::now().unix_us / 1_000_000;
     let default = format!("?query={QUERY}&start={}&end={end}&step={STEP_S}", end - RANGE_S);
     let path = format!("/api/{path}{}", if path.contains('?') { "" } else { &default });
-    // There are few queries in the life of the program.
+    // Leaking the path is harmless: the program makes only a few queries.
     let text = get(address, path.leak(), TIMEOUT).map_err(|error| {
         let message = format!("{url}: {error}. Pass query, start, end and step, or none of them");
         Failure { exit: exit::UNREACHABLE, message }
@@ -104,7 +104,7 @@ pub fn samples(name: &str, text: &str, input: &mut Input) -> Result<(), Failure>
         Failure::data(format!("{name}:{}: not a complete answer to a range query: {error}", error.line()))
     })?;
     let curves = response.data.map(|data| data.result).unwrap_or_default();
-    // One page for each server and time, so that there is one way to read metrics.
+    // Build one metrics page for each server and time, so that the parser of scraped pages can read them.
     let mut pages = BTreeMap::<String, BTreeMap<u64, Page>>::new();
     for Curve { metric, values } in curves {
         let get = |label: &str| metric.get(label).cloned();

@@ -48,7 +48,8 @@ pub const LAG_ELECTIONS: u64 = 3;
 /// Least number of pending writes, on all servers together, that counts as a backlog.
 pub const PENDING_MIN: u64 = 5;
 
-/// Number of pending writes from which on a quarter of the wait is enough. Many more wait before they are proposed.
+/// With at least this many pending writes, a quarter of `WAIT_HEARTBEATS` already counts as a backlog: many more writes
+/// then wait to be proposed.
 pub const PENDING_MANY: u64 = 100;
 
 /// Share of a CPU core below which a server counts as idle.
@@ -58,7 +59,7 @@ const IDLE: f64 = 0.1;
 /// write is committed.
 pub const WAIT_HEARTBEATS: u64 = 2;
 
-/// Least number of entries that take too long to apply, by the servers' own judgement, if the servers are overloaded.
+/// Minimum number of slow applies, as the servers count them, that indicates overload.
 const SLOW_APPLIES: u64 = 3;
 
 /// A backlog matters if it lasts this many election timeouts.
@@ -83,7 +84,7 @@ pub fn lags(series: &[Series], election_us: u64, leader: impl Fn(u64) -> Option<
             is_behind = true;
             if let Some(lag) = lags.last_mut() {
                 lag.span.until_us = sample.at_us;
-                // A server that returns needs a moment.
+                // Ignore the first election timeout of a lag: a returning server needs time to catch up.
                 let is_lasting = sample.at_us - first_us >= election_us;
                 lag.behind_us = lag.behind_us.max(if is_lasting { sample.at_us - since_us } else { 0 });
                 lag.entries = lag.entries.max(entries);
@@ -129,7 +130,7 @@ pub fn backlog(
         let wait_us = waiting * own.us() / written;
         let limit_us = heartbeat_us * WAIT_HEARTBEATS / if waiting >= PENDING_MANY { 4 } else { 1 };
         if waiting >= PENDING_MIN && wait_us >= limit_us {
-            // The pairs are ordered by server.
+            // The pairs of samples are ordered by server, not by time, so the span may grow at both ends.
             let whole = span.get_or_insert(own);
             whole.from_us = whole.from_us.min(own.from_us);
             whole.until_us = whole.until_us.max(own.until_us);

@@ -79,7 +79,8 @@ impl Series {
         self.answers().filter(within).any(|sample| sample.role == Some(role))
     }
 
-    /// Returns the longest time within a gap in which no server was scraped, if others exist. `all` is ordered by time.
+    /// Returns the longest time in `gap` without a scrape of any server; 0 with only one server. `all` is ordered by
+    /// time.
     fn pause_of_scraper(&self, gap: Span, all: &[Sample]) -> u64 {
         let within = all
             .iter()
@@ -103,7 +104,7 @@ impl Series {
         for (one, next) in answers.iter().zip(answers.iter().skip(1)) {
             let span = Span { from_us: one.at_us, until_us: next.at_us };
             let limit_us = (usual * GAP).max(GAP_US_MIN);
-            // If the scraper paused, too, the rest of the gap must be long enough.
+            // Time in which the scraper itself was paused does not count towards the server's gap.
             let pause_us = if span.us() > limit_us { self.pause_of_scraper(span, all) } else { 0 };
             let is_gap = span.us() - if pause_us > 2 * usual { pause_us } else { 0 } > limit_us;
             let has_restarted = is_restart(one, next);

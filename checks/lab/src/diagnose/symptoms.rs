@@ -95,7 +95,7 @@ fn fsync(facts: &Facts) -> String {
     let of = |disk: &super::disks::Disk| {
         let worst = disk.worst_us().max(disk.p99_us);
         if disk.p99_us == 0 && facts.system.is_foreign() {
-            // Only sums are known.
+            // The system reports only the total duration of its fsyncs, no percentiles.
             let took = if worst > 0 { format!("max {}", duration(worst)) } else { "not slow".into() };
             return format!("{} {took}", disk.server);
         }

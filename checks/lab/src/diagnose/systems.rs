@@ -22,7 +22,7 @@ pub enum System {
 }
 
 impl System {
-    /// Returns whether this is software of others. Its diagnosis has no events and no results of clients.
+    /// Returns whether this is another system than raftlab. Its diagnosis has no events and no results of clients.
     pub fn is_foreign(self) -> bool {
         self != System::Raftlab
     }
@@ -79,7 +79,7 @@ fn etcd(page: &Page<'_>) -> Option<Sample> {
     let role = match (own("is_leader")? > 0.0, own("has_leader")? > 0.0) {
         (true, _) => Role::Leader,
         (false, true) => Role::Follower,
-        // It starts an election as soon as its timeout expires.
+        // etcd's metrics show no candidates. A server without a leader is about to start an election, or in one.
         (false, false) => Role::PreCandidate,
     };
     let fsyncs = page.value("etcd_disk_wal_fsync_duration_seconds_count");

@@ -45,7 +45,7 @@ pub async fn stop_all(cluster: &Cluster) -> Result<(), Failure> {
 fn write_files(cluster: &Cluster) -> Result<(), Failure> {
     let (run, files) = (&cluster.run, &cluster.run.files);
     if run.workload.is_unused() {
-        // An empty file could be one that was lost.
+        // Write one line even without load: an empty `load.jsonl` would look like lost data.
         files.load.add(&Second { at_us: run.now().at_us, ..Second::default() });
     }
     files.replace_json(judgements::DECLARED, &run.fault_counts().declared())?;

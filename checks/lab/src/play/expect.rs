@@ -58,8 +58,8 @@ pub async fn await_outcome(cluster: &Cluster, expect: &Expect) -> Outcome {
         let holds = is_true(cluster, &view, &expect.what, &before).await;
         let waited = began.until(cluster.run.now());
         let is_over = waited >= expect.within;
-        // `steady` must be true all the time; everything else only once.
-        let is_decided = if expect.what == Expected::Steady { !holds } else { holds };
+        // `same leader` must be true all the time; everything else only once.
+        let is_decided = if expect.what == Expected::SameLeader { !holds } else { holds };
         if is_decided || is_over {
             let evidence = (!holds).then(|| evidence(cluster, &view));
             let after_ms = u64::try_from(waited.as_millis()).unwrap_or(u64::MAX);
@@ -68,9 +68,9 @@ pub async fn await_outcome(cluster: &Cluster, expect: &Expect) -> Outcome {
         }
         cluster.backend.sleep(LOOKS_EVERY.min(expect.within.saturating_sub(waited))).await;
         before.looked = cluster.run.now();
-        // A look that is cut short shows no leader, and would end `steady`.
+        // If polling the servers times out early, no leader is seen, and `same leader` would wrongly fail.
         let waited =
-            if expect.what == Expected::Steady { Duration::ZERO } else { began.until(cluster.run.now()) };
+            if expect.what == Expected::SameLeader { Duration::ZERO } else { began.until(cluster.run.now()) };
         view = look(cluster, expect.within.saturating_sub(waited)).await;
     }
 }
@@ -81,7 +81,7 @@ async fn explain(cluster: &Cluster, expect: &Expect, before: &mut Before) -> Opt
     if expect.what != Expected::Leader(None) {
         return cluster.backend.explain(&expect.what);
     }
-    // The times in scenarios fit raftlab's elections.
+    // The timeouts in scenarios fit raftlab's elections. Another system may need longer, so keep waiting.
     let began = before.began;
     while !is_true(cluster, &cluster.look().await, &expect.what, before).await {
         if began.until(cluster.run.now()) >= 2 * expect.within {
@@ -96,9 +96,9 @@ async fn explain(cluster: &Cluster, expect: &Expect, before: &mut Before) -> Opt
     ))
 }
 
-/// Looks at the cluster for a limited time. Servers that have not answered by then count as silent.
+/// Polls the status of all servers for a limited time. Servers that have not answered by then count as silent.
 async fn look(cluster: &Cluster, at_most: Duration) -> View {
-    // Every look needs some time.
+    // Give the servers time to answer, even if the deadline is near.
     let at_most = at_most.max(Duration::from_millis(100));
     let unseen = || View(cluster.running().into_iter().map(|server| (server, None)).collect());
     tokio::time::timeout(at_most, cluster.look()).await.unwrap_or_else(|_| unseen())
@@ -129,7 +129,7 @@ async fn is_true(cluster: &Cluster, view: &View, what: &Expected, before: &Befor
         }
         Expected::Truncated(server) => cluster.backend.has_reported(*server, "truncated").await,
         Expected::Installed(server) => cluster.backend.has_reported(*server, "restored").await,
-        Expected::Steady => {
+        Expected::SameLeader => {
             let is_higher = |(_, term): &(String, u64)| view.statuses().all(|status| status.term <= *term);
             let now = view.of_leader().map(|leader| (leader.server.clone(), leader.term));
             before.leads.as_ref().is_some_and(is_higher) && now == before.leads

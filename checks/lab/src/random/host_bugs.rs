@@ -1,4 +1,4 @@
-//! The model's host bugs, in simulated servers.
+//! Injects the model's host bugs (bugs in the program around the Raft core) into simulated servers.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use raftlab_sim::{HostBugs, World};
 use crate::bridge::GALLERY;
 use crate::bridge::lies::{also_hears, grants_unchecked, irreproducible, syncs_later};
 
-/// Behaviour of a simulated host that has this bug.
+/// The program around a simulated Raft core, with this bug injected.
 #[derive(Clone, Copy, Debug)]
 struct BuggyHost(HostBug);
 
@@ -23,11 +23,11 @@ pub fn is_possible(bug: HostBug) -> bool {
     bug == HostBug::NoSessions || irreproducible(Some(Weakening::HostBug(bug))).is_none()
 }
 
-/// Returns the way in which simulated servers run without the rule of a counterexample.
+/// Returns the disabled rule or injected bug of a counterexample, for use in the simulator.
 ///
 /// # Errors
 ///
-/// If only the model can run without it.
+/// If the simulator cannot reproduce the bug.
 pub fn simulated(&Counterexample { name, weakening, .. }: &Counterexample) -> Result<Weakening, Failure> {
     match weakening {
         Weakening::HostBug(bug) if !is_possible(bug) => {

@@ -58,7 +58,7 @@ pub fn check_history(outcome: &mut Outcome) -> Option<Finding> {
     let finding = |why: String, exit| Some(Finding { property: "linearizability".into(), why, exit });
     let history = match History::new(std::mem::take(&mut outcome.operations)) {
         Ok(history) => history,
-        // Without responses there is nothing to check. The recovery shows whether that is a problem.
+        // Without responses there is nothing to check. The recovery check reports a cluster that serves no client.
         Err(HistoryError::Empty | HistoryError::NothingDone(_)) => return None,
         Err(error) => return finding(error.to_string(), exit::INTERNAL),
     };

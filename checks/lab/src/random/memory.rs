@@ -1,4 +1,4 @@
-//! The inputs of all cores in a world, kept in memory until the run is judged.
+//! The inputs of each simulated server's Raft core, kept in memory to be replayed and checked after the run.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicU64;
@@ -15,12 +15,12 @@ use raftlab_judge::journals::Recorder;
 #[derive(Clone, Debug, Default)]
 pub struct Incarnations(Arc<Mutex<BTreeMap<NodeId, Vec<Recorder>>>>);
 
-/// Observer that records the inputs of every incarnation.
+/// Observer that records the inputs of a Raft core, separately for each start of its server.
 #[derive(Debug)]
 pub struct Recorders(Incarnations);
 
 impl Incarnations {
-    /// Returns the number of recorded inputs plus the number of entries in them.
+    /// Returns the size of the recording: the number of inputs plus the number of log entries that they carry.
     pub fn size(&self) -> u64 {
         let incarnations = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         incarnations.values().flatten().map(Recorder::size).sum()

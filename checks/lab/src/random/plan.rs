@@ -1,7 +1,7 @@
 //! The plan of a random run: settings, latencies, clients, and faults. It depends only on the seed.
 //!
-//! Results are published by seed, so the order in which numbers are drawn must not change. A plan can also be shrunk, and
-//! run again without some of its faults.
+//! Results are published by seed, so the order of calls to the random number generator must not change. A plan can also
+//! be shrunk, and run again without some of its faults.
 
 use std::time::Duration;
 
@@ -37,7 +37,7 @@ pub struct Plan {
     pub loads: Vec<Load>,
     /// Whether each client uses only one server, so that every server receives requests all the time.
     pub is_client_per_server: bool,
-    /// Duration of the faults in microseconds.
+    /// Length of the phase in which faults are injected, in microseconds.
     pub lasts_us: u64,
     /// Faults, each with the time from the election of the first leader to its injection.
     pub faults: Vec<(Duration, Fault)>,
@@ -93,7 +93,7 @@ impl Plan {
         if is_client_per_server {
             loads = stress_leases(&mut random, initial_voters, &mut spec, &mut durations);
         }
-        // Some runs are nearly calm, others never are.
+        // Vary the pause between faults, so that some runs have few faults and others many.
         let pause_ms = random.between(100, 3000);
         let mut faults = Faults::new(random, initial_voters, reads_by_lease(&spec));
         while faults.at() < lasts {
@@ -150,7 +150,7 @@ fn flags(spec: &Spec) -> Vec<String> {
     flags.split(' ').map(String::from).collect()
 }
 
-/// Draws the settings of the servers: which features are enabled, and how often logs are compacted, if at all.
+/// Chooses random server settings: which features are enabled, and how often logs are compacted, if at all.
 fn settings(random: &mut Random) -> Spec {
     let election = Span(random.between(300, 1200) * MS);
     let heartbeat = Span(election.0 / random.between(4, 12));
@@ -188,7 +188,7 @@ fn latencies(random: &mut Random) -> Durations {
     }
 }
 
-/// Draws the clients and their rate. In some runs it is so low that whole elections pass without a write.
+/// Chooses a random client load. In some runs its rate is so low that whole elections pass without a write.
 fn load(random: &mut Random) -> Load {
     let rate = if random.one_in(4) { RATE / 20 } else { RATE };
     Load { clients: CLIENTS, keys: 12, rate: Some(rate), ..Load::default() }

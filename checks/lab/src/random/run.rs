@@ -29,11 +29,11 @@ const RECOVERS_WITHIN_US: u64 = 20_000_000;
 /// Timeout of the first election.
 const FOUNDED_WITHIN_US: u64 = 30_000_000;
 
-/// Interval between two looks at the cluster.
+/// Interval at which the cluster's state is polled, in microseconds.
 const LOOKS_EVERY_US: u64 = 50_000;
 
-/// Maximum number of inputs of all cores, with their entries. A run only exceeds it if servers exchange messages without
-/// end.
+/// Maximum number of recorded Raft inputs plus the log entries in them, over all servers. A run only exceeds it if
+/// servers exchange messages without end.
 const INPUTS_MAX: u64 = 5_000_000;
 
 /// The result of a run, before it is judged.
@@ -41,7 +41,7 @@ const INPUTS_MAX: u64 = 5_000_000;
 pub struct Outcome {
     /// Operations of the clients.
     pub operations: Vec<Operation>,
-    /// Number of operations, known even after the judge has taken them out.
+    /// Number of client operations. Still valid after the linearizability check has emptied `operations`.
     pub operations_count: u64,
     /// Inputs of the cores, by server and incarnation.
     pub incarnations: BTreeMap<NodeId, Vec<Vec<Record>>>,
@@ -164,7 +164,7 @@ impl<'a> Run<'a> {
         let down: Vec<_> =
             self.world.servers().filter(|server| !server.is_up()).map(|server| server.id).collect();
         for server in down {
-            // A corrupt log is rejected, as it should be. A server with a stalled disk starts later.
+            // A server that refuses to start with a corrupt log is lost for good. One with a stalled disk starts later.
             let is_lost = matches!(self.world.start(server), Err(StartError::Log(_)));
             if is_lost && !self.lost.contains(&server) {
                 self.lost.push(server);
@@ -225,7 +225,7 @@ impl<'a> Run<'a> {
         while self.world.now().0 < deadline {
             let until = self.world.now().0 + LOOKS_EVERY_US;
             if has_outsiders && until > began + RECOVERS_WITHIN_US / 2 {
-                // A change that waited for a paused leader may have been committed only now.
+                // Check again: a membership change that waited for a paused leader may have been committed only now.
                 if !self.can_recover() {
                     return Recovery::Impossible;
                 }

@@ -51,7 +51,7 @@ struct Checked {
     live: Result<bool, String>,
 }
 
-/// Prints a row for each of these weakenings, or for all.
+/// Prints how many seeds it takes to detect each disabled rule or injected bug in `names`, or `all` of them.
 ///
 /// # Errors
 ///

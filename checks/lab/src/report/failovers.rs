@@ -58,7 +58,7 @@ pub fn failovers(
                 && own.server.as_ref() == Some(&last.server)
                 && own.span.from_us == last.span.until_us
         };
-        // A leader that is stopped last needs no successor.
+        // An orderly stop of the last leader is not a failover.
         let fault = windows.iter().find(is_end).filter(|own| run.faults[own.fault].verb != "stop")?;
         Some(Failover {
             server: last.server.clone(),
@@ -187,11 +187,11 @@ impl<'a> Election<'a> {
     fn is_in_time(&self, window: &FaultWindow) -> bool {
         let silent_us = self.ended_us.min(self.at_us.saturating_sub(self.timeout_us));
         let slack_us = self.timeout_us / 4;
-        // A clock can make the timer run out at once.
+        // A clock fault can fire the election timer at once, so it may begin as late as the election.
         let latest_us = if window.kind == FaultKind::Clock { self.at_us } else { silent_us + slack_us };
         let fault = self.run.faults[window.fault].fault.as_ref();
         let delay_us = fault.map_or(0.0, |fault| self.delay_us(fault));
-        // What is already late stays late when the fault ends.
+        // Delayed messages are still in flight when the fault ends, so its effect lasts longer by the delay.
         let late_us = if delay_us.is_finite() { delay_us } else { 0.0 };
         window.span.from_us <= latest_us
             && float(window.span.until_us) + late_us + float(slack_us) >= float(silent_us)

@@ -66,7 +66,7 @@ pub fn results(run: &Run, findings: &Findings, validation: Option<&Validation>) 
     results
 }
 
-/// Returns a figure of each measurement that only read, with this number of clients.
+/// Formats `figure` for each read-only measurement whose number of clients satisfies `has`.
 fn measured(run: &Run, what: &str, has: fn(u32) -> bool, figure: fn(&Row) -> String) -> Option<String> {
     let rows = run.measured.iter().flat_map(|own| &own.rows);
     let rows = rows.filter(|row| row.writes == 0 && has(row.clients));
@@ -117,10 +117,10 @@ fn value(run: &Run, findings: &Findings) -> Option<String> {
 
 /// Describes the longest time for which the scenario expected one leader, and the change before it.
 fn steady(run: &Run) -> Option<String> {
-    let steady = expected(run).filter(|(_, expect)| expect.what == Expected::Steady);
+    let steady = expected(run).filter(|(_, expect)| expect.what == Expected::SameLeader);
     let (at, Expect { within, .. }) = steady.max_by_key(|(_, expect)| expect.within)?;
     let change = run.steps[..at].iter().rfind(|step| matches!(step, Command::Fault(_) | Command::Member(_)));
-    // After a crash, a new leader is no news.
+    // Leave out a kill: a stable new leader after a crash is not worth a headline.
     let change = change.filter(|step| !matches!(step, Command::Fault(Fault::Kill(_))))?;
     Some(format!("One leader for {} s after `{change}`", within.as_secs_f64()))
 }

@@ -89,7 +89,7 @@ pub fn options(dir: &Path) -> Result<Options, Failure> {
     let is_running = document.as_ref().is_some_and(|document| document.ended_at_us.is_none());
     let mut options = Options::weakened(spec::without(flags)?.0);
     if is_running {
-        // Their journals have no end yet.
+        // Journals of running servers have no end marker yet, so treat these servers as killed.
         options.killed = last_incarnations(&journals(dir));
     }
     for (at, line) in (1..).zip(text.lines()) {

@@ -221,7 +221,7 @@ fn figures(run: &Run, logs: &Logs, finals: &BTreeMap<&String, Log<'_>>) -> Figur
 fn advance(before: Option<&Sample>, own: &Sample, log: &Log<'_>) -> Option<Commit> {
     let (term, to, last) = (own.term?, own.commit?, own.last?);
     let from = before.and_then(|before| before.commit).unwrap_or(0);
-    // The members are asked for after commitIndex. If they changed meanwhile, they do not belong together.
+    // A sample reads the voters after commitIndex. If the voters have changed, the two may not match.
     let has_changed = before.is_some_and(|before| before.voters != own.voters);
     // A new leader may have learned its commitIndex from its predecessor.
     let is_new = before.is_none_or(|before| (before.role, before.term) != (own.role, own.term));
@@ -280,8 +280,8 @@ fn events(run: &Run, logs: &Logs, figures: &Figures) -> Events {
     events
 }
 
-/// Returns the places of the events after which the number of a server's writes is known exactly, with this number: just
-/// before a truncation, at it, and at the end. Samples are too far apart to show that.
+/// Maps positions in `list` to the number of disk writes that the server had made by then, where that is known exactly:
+/// just before a truncation, at it, and at the end. Samples are too far apart to show that.
 fn pins(run: &Run, list: &[Event], server: &String, writes: &[DiskWrite]) -> BTreeMap<usize, usize> {
     let mut pins = BTreeMap::from([(list.len() - 1, writes.len())]);
     let lines = run.events.iter().filter(|own| own.event.server == *server && own.event.kind == "truncated");
@@ -421,7 +421,7 @@ impl Shown<'_> {
         })
     }
 
-    /// Applies all writes up to this term and commitIndex, within the limits of their total number.
+    /// Applies disk writes up to this term and commitIndex, but `at_least` and `at_most` bound their total number.
     fn advance(
         &mut self,
         (term, commit): (u64, u64),

@@ -34,7 +34,7 @@ pub fn stream(told: &Told) -> Stream {
     let run = told.run;
     let since = |at: u64| at.saturating_sub(run.start_us);
     let replayed = told.judgements.validation.as_ref().map(|own| &own.events);
-    // A start has an event of its own. At the same time, causes come before their effects.
+    // Starts already have events. Faults come first in the list, so that at equal times they precede their effects.
     let faults = run.faults.iter().enumerate().filter(|(_, fault)| fault.verb != "start");
     let mut events: Vec<Event> = faults.map(|(at, fault)| fault_event(told, at, fault)).collect();
     for (_, request) in &run.requests {
@@ -45,7 +45,7 @@ pub fn stream(told: &Told) -> Stream {
     }
     events.extend(replayed.iter().flat_map(|events| events.list.iter().cloned()));
     events.sort_by_key(|event| event.at);
-    // Later events of a running cluster follow those that the page has already.
+    // Add no end event while the cluster runs: the page appends later events to those that it has.
     let end = replayed.and_then(|events| events.end.clone()).filter(|_| run.is_ended());
     events.extend(end.map(|end| Event { at: run.end_us, ..end }));
     set_dropped(&mut events);
@@ -135,7 +135,7 @@ fn shorten(events: &mut Vec<Event>) {
     });
 }
 
-/// Reduces the number of points. What remains of several values is the highest.
+/// Reduces the number of points in a curve, by keeping the highest value of each group.
 fn thin(curve: &mut Curve) {
     let size = curve.points.len().div_ceil(POINTS_MAX).max(1);
     let highest = |points: &[(u64, Option<f64>)]| {
@@ -244,7 +244,7 @@ fn stale_read(told: &Told, read: &Operation) -> Option<stream::Violation> {
         (Action::Cas { value, .. }, Outcome::Swapped) => Some((value.as_ref(), own)),
         _ => None,
     });
-    // The value can come from any write of it that had started. At first, there is none.
+    // The read may have seen any write of this value that started before the read ended. Initially, a key has no value.
     let sources = writes
         .clone()
         .filter(|(written, own)| *written == value.as_ref() && Some(own.start_us) <= read.end_us);
@@ -315,7 +315,7 @@ fn set_status(Stream { initial, events, .. }: &mut Stream) {
         } else if event.kind == Kind::Restart {
             down.remove(&server);
         }
-        // Steps before a crash can be told after it.
+        // A server's last steps may be listed after its crash. They must not show it as running again.
         let is_down = |(name, _): &(&String, &mut ServerState)| down.contains(*name);
         event.after.iter_mut().filter(is_down).for_each(|(_, state)| state.status = Status::Down);
     }

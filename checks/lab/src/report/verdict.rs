@@ -98,7 +98,7 @@ impl LiveVerdict {
         format!("{}  {}   exit {}", self.verdict, self.says, self.exit)
     }
 
-    /// `says` describes a run in which every check passed, apart from these expected violations.
+    /// Combines the checks into a verdict. If all passed, `says` makes the summary from the expected violations found.
     fn of(
         mut reasons: Vec<Reason>,
         expected: &[Violation],
@@ -117,7 +117,7 @@ impl LiveVerdict {
             expected.iter().map(|own| own.violation()).filter(|what| *what != "replay").collect();
         let exit = worst.first().map_or(exit::OK, |reason| reason.exit);
         let text = |own: &Reason| match own.what.as_str() {
-            // A sentence of its own: the cause of the other violations.
+            // The replay's text needs no prefix: it is a whole sentence about the first violation.
             "replay" => own.says.clone(),
             what => format!("{what}: {}", own.says),
         };
@@ -152,7 +152,7 @@ pub fn judge(run: &Run, findings: &Findings, judgements: &Judgements) -> LiveVer
     reasons.push(panics(run));
     let scenario = scenario(run, &reasons);
     if run.scenario.is_some() && scenario.as_ref().is_some_and(|own| own.verdict == Verdict::Incomplete) {
-        // An interrupted run need not show anything.
+        // An interrupted run is not `VACUOUS` for what it had no time to reach.
         reasons.retain(|reason| reason.verdict != Verdict::Vacuous);
     }
     reasons.extend(scenario);

@@ -81,8 +81,8 @@ impl FaultCounts {
         self.declared.push(ExpectedFault { text: text.to_string(), servers, fault, before });
     }
 
-    /// Registers a fault that need not fire itself, such as a random one that may come too late. Of all faults with
-    /// this counter, at least one has to fire.
+    /// Requires that at least one fault with the counter `fault` takes effect, but not each of them. This suits random
+    /// faults, which may be injected too late to have an effect.
     pub fn expect_kind(&mut self, fault: &'static str, servers: &[NodeId]) {
         const KIND: &str = "all faults of this kind";
         let is_kind = |declared: &ExpectedFault| declared.fault == fault && declared.text == KIND;

@@ -44,7 +44,7 @@ impl<'a> Page<'a> {
         value(self.0.get(name.split('{').next()?)?, name)
     }
 
-    /// Returns the shortest part of a metric's name before `infix`, if the page has such a metric.
+    /// Returns the text before `infix` in a metric's name; the shortest, if several metrics contain `infix`.
     pub fn prefix(&self, infix: &str) -> Option<&'a str> {
         self.0.keys().filter_map(|name| Some(name.split_once(infix)?.0)).min_by_key(|prefix| prefix.len())
     }

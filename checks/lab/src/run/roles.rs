@@ -118,7 +118,7 @@ pub fn leaderships(timelines: &[Timeline]) -> Vec<Leadership> {
         for RoleInterval { span, state } in intervals {
             let State::Up { role: Role::Leader, term } = *state else { continue };
             match all.last_mut().filter(|last| (&last.server, last.term) == (server, term)) {
-                // It could not be observed for a while, and led all the same.
+                // Same leader and term after a gap in the observations: extend that leadership.
                 Some(last) => last.span.until_us = span.until_us,
                 None => all.push(Leadership { server: server.clone(), term, span: *span }),
             }

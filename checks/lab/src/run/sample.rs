@@ -95,7 +95,7 @@ sample! {
     handovers: u64,
     /// Number of messages received from other servers.
     received: u64,
-    /// Number of `AppendEntries` requests received. Only for hashicorp/raft, where it shows a follower.
+    /// Number of `AppendEntries` requests received. Only for hashicorp/raft, where an increase identifies a follower.
     appends: u64,
     /// Number of datagrams dropped because the queue was full.
     overflowed: u64,

@@ -12,13 +12,13 @@ use super::{Command, Expected, Fault, Member, Proposal, Step, Target};
 pub fn order(steps: &[Step]) -> impl Iterator<Item = (usize, Mistake)> + '_ {
     let mistake = |step: &Step, message: &str| (step.line, Mistake::new(1, message));
     let is_up = |step: &Step| matches!(step.command, Command::Up { .. });
-    let empty = steps.is_empty().then(|| (1, Mistake::new(1, "nothing is done here: begin with `up 3`")));
+    let empty = steps.is_empty().then(|| (1, Mistake::new(1, "there are no commands: begin with `up 3`")));
     let first = steps.first().filter(|step| !is_up(step));
     let first = first
         .map(|step| mistake(step, "there is no cluster yet: a scenario begins with `up`, such as `up 3`"));
     let again = steps.iter().skip(1).filter(move |step| is_up(step));
     let again =
-        again.map(move |step| mistake(step, "the cluster is up already: `up` stands first, and once"));
+        again.map(move |step| mistake(step, "the cluster is already up: use `up` once, at the start"));
     let down = steps.iter().position(|step| step.command == Command::Down);
     let after = down.and_then(|down| steps.get(down + 1));
     let after = after.map(|step| mistake(step, "nothing can follow `down`, which ends the cluster"));
@@ -56,7 +56,7 @@ pub fn servers(steps: &[Step]) -> impl Iterator<Item = (usize, Mistake)> + '_ {
                 None
             }
             Command::Fault(Fault::EditCluster { server, initial_voters }) => {
-                // This fault adds unknown servers: that is what is wrong with it.
+                // `edit-cluster` may name unknown servers: adding them without a membership change is the fault.
                 now.extend(initial_voters.iter().chain([server]).copied());
                 ever.extend(initial_voters.iter().chain([server]).copied());
                 None

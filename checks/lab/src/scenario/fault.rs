@@ -112,7 +112,7 @@ pub enum Fault {
         /// Which of the messages on this link, from 1 for the oldest.
         place: usize,
     },
-    /// Loses a message on its way.
+    /// Drops a message in flight.
     Drop {
         /// Sender.
         from: Target,
@@ -168,7 +168,7 @@ pub enum Injection {
     FlipBit(NodeId),
     /// Lets a message on its way arrive now: sender, receiver, and its place, from 1 for the oldest.
     Deliver(NodeId, NodeId, usize),
-    /// Loses a message on its way: sender, receiver, and its place, from 1 for the oldest.
+    /// Drops a message in flight: sender, receiver, and its position on the link, from 1 for the oldest.
     Drop(NodeId, NodeId, usize),
     /// Lets an election timer fire now.
     Timeout(NodeId),
@@ -181,7 +181,7 @@ pub enum Injection {
 const CUT: LinkFault = LinkFault { cut: true, drop: 0.0, duplicate: 0.0, delay_ms: 0.0, jitter_ms: 0.0 };
 
 impl Target {
-    /// Returns the server, if the target is one and not a role.
+    /// Returns the server's name. `None` if the target is a role, such as `leader`.
     pub fn server(self) -> Option<NodeId> {
         match self {
             Target::Server(server) => Some(server),

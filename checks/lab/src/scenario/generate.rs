@@ -1,7 +1,7 @@
 //! The random generator of faults, for `lab random` and `lab soak`.
 //!
-//! A seed always gives the same faults at the same times. Results are published by seed, so the order in which numbers
-//! are drawn must not change.
+//! A seed always gives the same faults at the same times. Results are published by seed, so the order of the calls to
+//! the random number generator must not change.
 
 use std::time::Duration;
 
@@ -13,8 +13,8 @@ use rand_chacha::rand_core::{RngCore, SeedableRng};
 
 use super::{Fault, Proposal, Target};
 
-/// Maximum error of a clock in parts per million, if servers read by lease. Their bound is 10 %, for one fast and one
-/// slow clock together.
+/// Maximum drift of one clock in parts per million, if servers read by lease. Leases tolerate 10 % between the fastest
+/// and the slowest clock.
 const DRIFT_PPM: u64 = 49_000;
 
 /// Random numbers from a seed.
@@ -29,7 +29,7 @@ pub struct Faults {
     initial_voters: u64,
     /// Highest number of a server so far: 4 after n4 has joined.
     joined: u64,
-    /// Whether servers read by lease: then clocks stay within the bound, and leases are attacked.
+    /// Whether servers read by lease. Then clocks drift only as far as leases tolerate, and some faults target leases.
     reads_by_lease: bool,
     /// True if a log may still be damaged. That happens once at most, because a server with a damaged log never
     /// returns.
@@ -176,8 +176,8 @@ impl Faults {
     }
 
     /// Cuts off a leader that may still read by its lease, while clients reach it. The other servers must not elect a
-    /// new leader before the lease has expired. The clock of the old leader is as slow as allowed, the others are as
-    /// fast.
+    /// new leader before the lease has expired. The old leader's clock runs as slow as allowed, and all others as fast
+    /// as allowed.
     fn attack_lease(&mut self) {
         let slow = self.server();
         for server in self.servers() {
@@ -194,7 +194,7 @@ impl Faults {
                 self.add(Fault::Propose(Proposal::MoveLeader(next)));
                 self.wait(1, 30);
             }
-            // The leader wakes up when another one is in office.
+            // The leader is paused, and resumes after another one was elected.
             2 => {
                 let lasts = Duration::from_millis(self.random.between(300, 3000));
                 self.add(Fault::Pause { server: Target::Server(slow), lasts });

@@ -30,7 +30,7 @@ pub struct Measure {
 
 /// Parses what follows `measure`. The ratio and the duration are required.
 pub fn measure(words: &mut Words<'_>) -> Result<Measure, Mistake> {
-    let name = words.word("a name of what is measured")?.trim_end_matches(':').to_string();
+    let name = words.word("a name for the measurement")?.trim_end_matches(':').to_string();
     let (mut ratio, mut lasts) = (None, None);
     let (mut clients, mut keys) = (16, 64);
     each(words, &["reads", "clients", "keys", "for"], |option, words| {
@@ -43,7 +43,7 @@ pub fn measure(words: &mut Words<'_>) -> Result<Measure, Mistake> {
         }
         let is_nothing = ratio.is_some_and(|(reads, _)| reads == 0) || lasts == Some(Duration::ZERO);
         match word {
-            Some(word) if is_nothing => Err(words.wrong(word, "enough to measure a read in")),
+            Some(word) if is_nothing => Err(words.wrong(word, "enough to measure any reads")),
             _ => Ok(()),
         }
     })?;
@@ -52,7 +52,7 @@ pub fn measure(words: &mut Words<'_>) -> Result<Measure, Mistake> {
         Ok(word) => words.wrong(word, what),
         Err(mistake) => mistake,
     };
-    let ratio = ratio.ok_or_else(|| missing(words, "`reads` and reads to writes, such as 10:1,"))?;
+    let ratio = ratio.ok_or_else(|| missing(words, "`reads` and a read:write ratio, such as 10:1,"))?;
     let lasts = lasts.ok_or_else(|| missing(words, "`for` and a time"))?;
     Ok(Measure { name, reads: ratio, clients, keys, lasts })
 }

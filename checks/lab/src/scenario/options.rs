@@ -1,4 +1,4 @@
-//! Options behind a command, in any order, each at most once: `drop 10% delay 5ms`.
+//! Options after a command, in any order, each at most once: `drop 10% delay 5ms`.
 
 use std::time::Duration;
 
@@ -19,10 +19,13 @@ pub fn each(
     while let Some(word) = words.peek() {
         let name = word.text.trim_start_matches("--");
         let Some(name) = names.iter().find(|known| **known == name) else {
-            return Err(Mistake::new(word.column, unknown("word that can stand here", name, names.to_vec())));
+            return Err(Mistake::new(
+                word.column,
+                unknown("valid option of this verb", name, names.to_vec()),
+            ));
         };
         if seen.contains(name) {
-            return Err(Mistake::new(word.column, format!("`{name}` is there twice")));
+            return Err(Mistake::new(word.column, format!("`{name}` is given twice")));
         }
         seen.push(*name);
         words.take(name);
@@ -56,12 +59,12 @@ pub fn link(words: &mut Words<'_>) -> Result<(LinkFault, bool), Mistake> {
         Ok(())
     })?;
     if fault == LinkFault::default() {
-        let nothing = "something that is wrong with the link";
+        let nothing = "a fault of the link";
         return Err(match told.next(nothing) {
             Err(mistake) => mistake,
             Ok(word) => Mistake::new(
                 word.column,
-                "nothing is wrong with such a link: say drop, delay, jitter or duplicate, or `heal`",
+                "this link would have no fault: set drop, delay, jitter or duplicate above 0, or `heal`",
             ),
         });
     }
@@ -84,8 +87,8 @@ pub fn load(words: &mut Words<'_>, mut load: Load) -> Result<Load, Mistake> {
 
 /// Parses a ratio of reads to writes.
 pub fn reads(words: &mut Words<'_>) -> Result<(u32, u32), Mistake> {
-    let word = words.next("reads to writes, such as 1:1,")?;
-    ratio(word.text).ok_or_else(|| words.wrong(word, "reads to writes such as 1:1 or 9:1"))
+    let word = words.next("a read:write ratio, such as 1:1,")?;
+    ratio(word.text).ok_or_else(|| words.wrong(word, "a read:write ratio such as 1:1 or 9:1"))
 }
 
 /// Parses `9:1`, a ratio of reads to writes that are not both 0.

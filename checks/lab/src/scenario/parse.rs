@@ -103,13 +103,13 @@ fn command(verb: &str, words: &mut Words<'_>) -> Result<Command, Mistake> {
         "restart" => Command::Restart { flags: restart(words)? },
         "expect" => Command::Expect(expect(words)?),
         "violates" => {
-            let word = words.next("what is to be broken")?;
+            let word = words.next("the property to violate")?;
             Command::Violates(match word.text {
                 "linearizability" => Violation::Linearizability,
                 "safety" => Violation::Safety,
                 other => {
                     let known = ["linearizability", "safety"];
-                    return Err(Mistake::new(word.column, unknown("thing to break", other, known)));
+                    return Err(Mistake::new(word.column, unknown("property to violate", other, known)));
                 }
             })
         }
@@ -139,7 +139,7 @@ fn fault(verb: &str, words: &mut Words<'_>) -> Result<Fault, Mistake> {
         "cut-power" => Fault::CutPower(if words.take("all") { None } else { Some(words.target()?) }),
         "pause" => Fault::Pause { server: words.target()?, lasts: words.time()? },
         "partition" => {
-            // In a shell a bar has to be quoted, and a slash has not.
+            // `/` can replace `|`, which has to be quoted in a shell.
             let bars = ["|", "/", "one-way"];
             let from = words.targets(&bars)?;
             let bar = words.next("`|` and the other side")?;
@@ -271,7 +271,7 @@ fn expect(words: &mut Words<'_>) -> Result<Expect, Mistake> {
             Expected::Leader(if is_named { Some(words.name()?) } else { None })
         }
         "no" if words.take("leader") => Expected::NoLeader,
-        // `all agree`, `progress`, `2 leaders` and `two at once` are the older names of the conditions beside them.
+        // `all agree`, `progress`, `2 leaders`, `steady` and `two at once` are older names of the conditions beside them.
         "all" if words.take("agree") || (words.take("caught") && words.take("up")) => Expected::AllCaughtUp,
         "a" if words.take("request") && words.take("succeeds") => Expected::RequestSucceeds,
         "progress" => Expected::RequestSucceeds,
@@ -288,19 +288,20 @@ fn expect(words: &mut Words<'_>) -> Result<Expect, Mistake> {
         number if number.starts_with(|c: char| c.is_ascii_digit()) && words.take("leader") => {
             if !words.take("change") && !words.take("changes") {
                 let word = words.next("`changes`")?;
-                return Err(words.wrong(word, "`changes`, behind a number and `leader`"));
+                return Err(words.wrong(word, "`changes`, after a number and `leader`"));
             }
             let changes = number.parse().ok().filter(|changes| (1..1000).contains(changes));
             Expected::LeaderChanges(
                 changes.ok_or_else(|| words.wrong(what, "a number of changes from 1 to 999"))?,
             )
         }
-        "steady" => Expected::Steady,
+        "same" if words.take("leader") => Expected::SameLeader,
+        "steady" => Expected::SameLeader,
         "two" if words.take("at") || words.take("leaders") => {
             words.take("at");
             let once = words.next("`once`")?;
             if once.text != "once" {
-                return Err(words.wrong(once, "`once`, behind `two leaders at`"));
+                return Err(words.wrong(once, "`once`, after `two leaders at`"));
             }
             Expected::TwoLeaders
         }
@@ -316,14 +317,14 @@ fn expect(words: &mut Words<'_>) -> Result<Expect, Mistake> {
                     "a request succeeds",
                     "1 leader change",
                     "two leaders at once",
-                    "steady",
+                    "same leader",
                 ];
                 return Err(Mistake::new(what.column, unknown("condition", other, known)));
             }
         }
     };
     let within = words.next("`within` and a time")?;
-    if within.text != "within" && !(within.text == "for" && what == Expected::Steady) {
+    if within.text != "within" && !(within.text == "for" && what == Expected::SameLeader) {
         return Err(words.wrong(within, "`within`, before a time"));
     }
     Ok(Expect { what, within: words.time()? })

@@ -54,7 +54,7 @@ fn add(script: &mut Script, fault: Fault, servers: u64) {
             script.add(Command::Member(Member::Remove(Target::Server(server))));
         }
         Fault::Propose(Proposal::Promote(_) | Proposal::Remove(_)) => {}
-        // Followers send each other nothing.
+        // Use a link of the leader: followers send each other nothing, so a fault between them would never fire.
         Fault::Link { fault, .. } => {
             let (from, to) = (Target::Leader, Target::Follower);
             script.attempt(Fault::Link { from, to, fault, is_one_way: false });

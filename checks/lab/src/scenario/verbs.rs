@@ -168,18 +168,18 @@ pub const VERBS: &[Verb] = &[
         Group::Scenario,
         "propose-add",
         "propose-add n4 [as NAME]",
-        "proposes a server that is not running, without waiting for the response",
+        "proposes to add a server that is not running, without waiting",
     ),
     verb(Group::Member, "move-leader", "move-leader SERVER", "transfers leadership to a server"),
 ];
 
 /// Conditions of `expect`, and what they mean.
 const CONDITIONS: &[(&str, &str)] = &[
-    ("leader [n1]", "a majority follows a leader, or this one"),
+    ("leader [n1]", "a majority follows a leader; if a server is named, that one"),
     ("no leader", "no leader has a majority behind it"),
     ("2 leader changes", "the leader changes twice"),
     ("two leaders at once", "two leaders each hear from a majority of the voters that they know"),
-    ("steady for 4s", "the leader and its term stay the same all the time"),
+    ("same leader for 4s", "the leader and its term stay the same all the time"),
     ("all caught up", "all running servers follow one leader, and have applied everything committed"),
     ("a request succeeds", "any client gets a response to a request"),
     ("NAME done|failed|unknown", "the request with this name has this outcome"),

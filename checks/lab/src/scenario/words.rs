@@ -53,7 +53,7 @@ impl<'a> Words<'a> {
                 end = column + 1;
             }
         }
-        // No word is open at a comment.
+        // Add the last word. If the loop stopped at a comment, `begin` is `None`, and nothing is added.
         words.extend(word(line, begin, line.len()));
         Words { all: words, at: 0, end, usage: "" }
     }
@@ -99,7 +99,7 @@ impl<'a> Words<'a> {
         match self.peek() {
             None => Ok(()),
             Some(Word { text, column }) => {
-                let message = format!("`{text}` is more than belongs here: `{}`", self.usage);
+                let message = format!("`{text}` is an unexpected argument: `{}`", self.usage);
                 Err(Mistake::new(column, message))
             }
         }
@@ -159,7 +159,7 @@ impl<'a> Words<'a> {
         let percent = word.text.strip_suffix('%').and_then(|percent| percent.parse().ok());
         percent
             .filter(|percent| (0.0..=10_000.0).contains(percent))
-            .ok_or_else(|| self.wrong(word, "a clock's speed from 0% to 10000% of the truth, such as 110%"))
+            .ok_or_else(|| self.wrong(word, "a clock's speed from 0% to 10000% of real time, such as 110%"))
     }
 
     /// Takes any word.
@@ -223,7 +223,7 @@ fn target(Word { text, column }: Word<'_>) -> Result<Target, Mistake> {
         let message = if is_near {
             unknown("server", text, ROLES.map(|(name, _)| name))
         } else {
-            format!("{error}; `leader` and `follower` stand for whichever server is one")
+            format!("{error}; `leader` and `follower` stand for a server with that role")
         };
         Mistake::new(column, message)
     })

@@ -174,7 +174,7 @@ impl fmt::Display for Operate {
 
 impl fmt::Display for Expect {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let within = if self.what == Expected::Steady { "for" } else { "within" };
+        let within = if self.what == Expected::SameLeader { "for" } else { "within" };
         write!(f, "expect {} {within} {}", self.what, Time(self.within))
     }
 }
@@ -204,7 +204,7 @@ impl fmt::Display for Expected {
             }
             Expected::Truncated(server) => write!(f, "{server} truncated"),
             Expected::Installed(server) => write!(f, "{server} installed"),
-            Expected::Steady => f.write_str("steady"),
+            Expected::SameLeader => f.write_str("same leader"),
             Expected::LeaderChanges(1) => f.write_str("1 leader change"),
             Expected::LeaderChanges(changes) => write!(f, "{changes} leader changes"),
             Expected::TwoLeaders => f.write_str("two leaders at once"),

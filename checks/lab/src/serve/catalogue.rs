@@ -13,7 +13,7 @@ use crate::run::files::RunDocument;
 use crate::scenario::Scenario;
 use crate::scenario::library::SCENARIOS;
 
-/// Name of the run, if the lab serves the directory of only one.
+/// Name of the run in URLs, if `lab serve` was given the directory of a single run.
 pub const THIS: &str = "this";
 
 /// Default directory of the runs.
@@ -25,7 +25,8 @@ const RUNS_MAX: usize = 50;
 /// Scenarios that are not listed: they measure for minutes, which is too long in a browser.
 const LONG: [&str; 2] = ["demo", "reads"];
 
-/// Requests per second in a story. Every click simulates all earlier requests again, and the stage leaves them out anyway.
+/// Requests per second in the web lab's scenarios. It is low because every click simulates all earlier requests again,
+/// and the page does not draw them anyway.
 const RATE: u32 = 20;
 
 /// Everything that a person can open in the web lab.
@@ -52,7 +53,7 @@ struct Example {
     section: &'static str,
     statement: &'static str,
     property: &'static str,
-    /// True if a cluster on the stage can run without the rule. Otherwise, only the model can.
+    /// True if the rule can be disabled in the simulator. Otherwise, only the model checker can disable it.
     is_simulated: bool,
     /// Line that upholds the rule.
     code: Option<Code>,
@@ -123,7 +124,7 @@ fn lighter(text: &str) -> String {
         Some((load, rate)) if load.starts_with("load ") => {
             format!("{load} rate {RATE}  # {rate} outside the web lab\n")
         }
-        // Logs grow more slowly now.
+        // With fewer requests, logs grow more slowly, so take snapshots after fewer entries.
         _ => line.replace("--snapshot-count 200", "--snapshot-count 20") + "\n",
     };
     text.lines().map(line).collect()

@@ -1,4 +1,5 @@
-//! Finds the line of a real server that prevents a host bug. Rules of the core mark their own lines.
+//! Finds the source line that prevents a host bug: a bug in the program around the Raft core. Rules of the core need no
+//! such lookup, because macros mark their lines.
 
 use raftlab_check::gallery::Code;
 use raftlab_model::HostBug;

@@ -1,4 +1,5 @@
-// The web lab. A session is the text of a scenario, and the address holds it: the browser's back button is undo.
+// The web lab. A session is the text of a scenario, and the URL holds it: the browser's back button is undo. The
+// "stage" is the animated picture of the cluster.
 
 import { html, marked } from "../viewer/dom.js";
 import { mount } from "../viewer/main.js";
@@ -10,8 +11,8 @@ import { clientLine, disabledRule, extended, heading, requestText, upTo, without
 
 const find = (selector) => document.querySelector(selector);
 const secondsText = (us) => timeText(us, "us");
-// Simulated time in microseconds: `AHEAD` is added at the end while the film plays. After
-// `IDLE` without an action, the film stops.
+// Simulated time in microseconds: during playback, the scenario is extended by `AHEAD` at a time. Playback stops after
+// `IDLE` without a user action.
 const AHEAD = 6e6;
 const IDLE = 60e6;
 
@@ -59,7 +60,7 @@ async function undo() {
 // Returns the parts of the page's address.
 const addressed = () => Object.fromEntries(new URLSearchParams(location.hash.slice(1)));
 
-// Opens what the address names.
+// Opens the session, counterexample or run that the URL names.
 async function open() {
   const parts = addressed();
   const mine = ++turn;
@@ -145,7 +146,7 @@ function show(next, from, continues) {
     viewer.cut(from);
     viewer.append({ ...next.stream, events: next.stream.events.slice(from) });
   } else {
-    // Checks and evidence belong to reports.
+    // Hide the details (checks and evidence): only reports show them.
     view({ ...next.stream, details: [] }, { live: true, isTall: true, onMore: more, headline: false, footer, onServerClick, onLinkClick, onMessageClick });
   }
   find("#tools").hidden = false;
@@ -188,11 +189,11 @@ const goal = (rule, before = "") => html("p", {}, before, html("b", {}, "Your go
 
 // Returns the time that the stage shows, in microseconds.
 const now = () => viewer.time;
-// Returns the time of the next action: a microsecond later, everything that the stage shows has happened.
+// Returns the time for the user's next action: one microsecond after everything that is shown.
 const nextTime = () => now() + 1;
-// Returns whether the film goes on after an action: if it plays, or has no more events to step through.
+// Returns whether playback continues after an action: if it is running, or has reached the last event.
 const flows = () => viewer.isPlaying || viewer.moment === viewer.length;
-// Returns the faults that last at this time.
+// Returns the faults that are active at the time shown.
 const faults = () => (run.stream.faults || []).filter(({ from, to }) => from <= now() && !(to <= now()));
 // Returns whether there is a fault that `heal` removes.
 const isFaulty = () => faults().some(({ kind }) => !["crash", "down", "pause"].includes(kind));
@@ -200,9 +201,9 @@ const isFaulty = () => faults().some(({ kind }) => !["crash", "down", "pause"].i
 const repairs = () => [...(isFaulty() ? ["heal"] : []), ...faults().filter(({ text }) => text.startsWith("kill")).flatMap(({ servers }) => servers.map((name) => `start ${name}`))];
 const lastAction = () => run.lines.findLast((line) => !/^\s*wait/.test(line.text))?.until || 0;
 
-// Adds time at the end while the film plays.
+// Extends the scenario with more simulated time during playback.
 async function more() {
-  // The server leaves out heartbeats that are long before the end. So the end must stay near the stage.
+  // Extend only when playback is near the end: the server omits heartbeats that are long before the end.
   if (run.isExtending || (run.end - now() > AHEAD / 2 && viewer.moment < viewer.length)) return;
   const text = extended(run, AHEAD);
   const isIdle = run.end >= stopsAt;
@@ -236,7 +237,7 @@ function prepare(line) {
   const text = `${before}\n${line}\nwait 3s\n`;
   if (prepared?.run !== run || prepared.text !== text) {
     const simulation = simulated(text, run.stream.events.findLastIndex((event) => event.at < time) + 1);
-    // Only a click shows the error.
+    // Ignore errors while the user only hovers. A click simulates again, and shows them.
     simulation.catch(() => (prepared = null));
     prepared = { run, text, simulation };
   }
@@ -262,7 +263,7 @@ async function change(text, time, { simulation = null, plays = false } = {}) {
     say(null);
     show(next, next.events_from, Boolean(simulation));
     stopsAt = Math.max(lastAction(), time) + IDLE;
-    // An action during the start of the cluster happens at its end.
+    // An action made while the cluster starts is delayed until it has started, so seek to the action.
     viewer.seek(viewer.eventAt(Math.max(time, simulation ? lastAction() : 0)));
     if (plays) viewer.play();
   } catch (error) {
@@ -288,7 +289,7 @@ function remember() {
 // Opens a menu. The clock stands still meanwhile. `choices` returns what is possible once earlier actions are done.
 function menu(event, title, choices, extra) {
   const box = boxOf(event);
-  // After a click, the space key plays and pauses again.
+  // Remove the focus after a mouse click, so that the space key controls playback again.
   if (event.detail) event.currentTarget.blur();
   inTurn(() => {
     const [plays, wasPlaying] = [flows(), viewer.isPlaying];
@@ -496,7 +497,7 @@ async function openRun(name, mine) {
     await new Promise((done) => setTimeout(done, 1000));
     const part = await fetchRun(name, known);
     if (mine !== turn) return;
-    // Every answer has all faults and curves.
+    // Every response repeats all faults and curves, so drop the old ones first.
     viewer.cut(known);
     viewer.append(part.stream);
     known += part.stream.events.length;
@@ -534,7 +535,7 @@ const TOOLS = {
   undo: () => inTurn(undo),
 };
 find("#tools").addEventListener("click", (event) => {
-  // After a click, the space key plays and pauses again.
+  // Remove the focus after a mouse click, so that the space key controls playback again.
   if (event.detail) event.target.blur();
   TOOLS[event.target.dataset.do]?.();
 });

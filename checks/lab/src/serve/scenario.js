@@ -10,8 +10,8 @@ export function duration(us) {
 const DOWN = /^\s*down\b.*$/m;
 const verbOf = (line) => line.text.trim().split(/\s+/)[0];
 
-// Returns the scenario before a time, and whether it leaves out more than waiting. `run` has the text, and its lines with
-// their times in microseconds. Expectations become waits: the story is changed now, and waiting is faster to simulate.
+// Returns the scenario's `text` up to `time` (microseconds), and `isPast`: whether commands other than `wait` and
+// `down` were cut off. `expect` lines become waits: they may no longer hold, and waiting is faster to simulate.
 export function upTo(run, time) {
   const rows = run.text.split("\n");
   for (const line of run.lines.filter((line) => verbOf(line) === "expect")) {

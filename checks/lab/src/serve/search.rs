@@ -75,7 +75,7 @@ pub fn explorer(scenario: &str, rule: &str) -> Result<u16, Refused> {
         return Err(Failure::io(format!("{EXPLORERS_MAX} Explorers are running; restart `lab serve`")).into());
     }
     let setup = if rule.is_empty() {
-        // Messages on their way are lost, so there are retries.
+        // The search starts without the messages that were in flight, so allow a retry.
         Setup::new(Bounds {
             max_term: 2,
             max_proposals: 1,
@@ -117,7 +117,7 @@ pub fn from(scenario: &str, rule: &str) -> Result<SearchResult, Refused> {
     let counterexample = named(rule)?;
     let in_new_cluster = |why: &str| {
         let new = self::counterexample(rule)?;
-        // The path does not start on the stage.
+        // No `path`: this execution starts from a new cluster, not from the user's.
         Ok::<_, Refused>(SearchResult {
             text: format!("{why}. In a new cluster, {}", new.text),
             path: None,
@@ -143,7 +143,7 @@ pub fn from(scenario: &str, rule: &str) -> Result<SearchResult, Refused> {
     Ok(SearchResult { states: outcome.progress.states, seconds, ..result })
 }
 
-/// Takes the steps of a path in stateright's Explorer, which begins like that of [`explorer`].
+/// Takes the steps of `path`, a URL path of stateright's Explorer, from the same initial state as [`explorer`].
 ///
 /// # Errors
 ///
@@ -189,15 +189,15 @@ fn on_stage(scenario: &str, setup: Setup) -> Result<Setup, Refused> {
     Ok(Setup { bounds: bounds(&setup, &servers), start: Arc::from(servers), ..setup })
 }
 
-/// Returns the bounds of a setup, for servers that have already used some terms.
+/// Returns the bounds of `setup`, adapted to `servers`: the term limit counts from their highest term.
 fn bounds(setup: &Setup, servers: &[Server]) -> Bounds {
     let term = servers.iter().map(|server| server.raft.term().0).max().unwrap_or(0);
-    // A leader takes part in an election only after another server has started a new term.
+    // Allow one extra term: the current leader can campaign again only after a newer term has deposed it.
     let max_term = term + 1 + setup.bounds.max_term;
     let mut bounds = Bounds { servers: servers.len(), max_term, ..setup.bounds.clone() };
-    // A counterexample needs the features of its own world.
+    // Use the servers' features only if no rule is disabled: a counterexample needs those of `setup`.
     if let Some(server) = servers.first().filter(|_| setup.weakening.is_none()) {
-        // Leases would never end, because no clocks run.
+        // Do not copy the read mode: no clocks run in this search, so leases would never expire.
         bounds.features = Features { reads: bounds.features.reads, ..server.raft.config().features() };
     }
     bounds

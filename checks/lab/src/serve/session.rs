@@ -23,11 +23,11 @@ use crate::verbs::supervise::{self, FOUNDED_WITHIN, Plan};
 use raftlab_judge::history::{Operation as Request, Outcome};
 use raftlab_judge::journals::{self, Options};
 
-/// Minimum time at the end of a session in which the stage shows every heartbeat, in microseconds. The page asks for less
-/// than this ahead of what it shows.
+/// Minimum period at the end of a session whose events include every heartbeat, in microseconds. The page simulates
+/// less than this ahead, so playback stays within the period.
 const RECENT_US: u64 = 10_000_000;
 
-/// Time after the end of every session, in microseconds. JavaScript can represent it exactly.
+/// A time later than the end of any session, in microseconds: "never". JavaScript can represent it exactly.
 const NEVER_US: u64 = 1 << 50;
 
 /// Maximum number of requests and heartbeats in a session. More would take seconds, and over 100 MB.
@@ -44,7 +44,7 @@ pub struct Session {
     pub operations: Vec<Operation>,
     /// End of the scenario, in microseconds since its start.
     pub end: u64,
-    /// Time from which the stage shows every step, on the clock of the run. Under load, it never comes.
+    /// Time from which the events include every step, even heartbeats, on the run's clock. `NEVER_US` under load.
     pub all_events_from: u64,
     /// Names of the requests that had ended for their clients by the end of the scenario, with a response or with an
     /// unknown outcome.
@@ -54,7 +54,7 @@ pub struct Session {
 /// Purpose of playing a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Purpose {
-    /// Events for the stage, without checks and evidence.
+    /// Animation in the browser: events only, without checks and evidence.
     Stage,
     /// Report with checks. They need samples of the servers, which take most of the time.
     Report,
@@ -179,7 +179,7 @@ pub fn play_and<T>(
     let (running, answered, began, end) = runtime.block_on(async {
         let cluster = supervise::cluster(&plan, Where::Nowhere)?;
         let began = cluster.run.now().at_us;
-        // Without some rules, no leader is ever elected. The stage shows that.
+        // Continue even if no leader is elected: a disabled rule can cause that, and the user should see it.
         if let Err(failure) = cluster.found(FOUNDED_WITHIN).await
             && failure.exit != exit::UNREACHABLE
         {
@@ -199,7 +199,7 @@ pub fn play_and<T>(
         });
         let answered = names.filter(|name| cluster.run.workload.outcome(name).is_some()).collect();
         if purpose != Purpose::Search {
-            // What follows is not part of the session.
+            // Advance the clock, so that the shutdown comes after the session's end and can be cut from its events.
             cluster.backend.sleep(Duration::from_micros(1)).await;
             end::stop_all(&cluster).await?;
             end::record(&cluster, &progress)?;
@@ -215,7 +215,7 @@ pub fn play_and<T>(
         PlayedStep { line: step.line, text: step.command.to_string(), at: at - began, until: until - began }
     });
     let (stream, operations) = (Stream::default(), Vec::new());
-    // This time changes rarely, because the page then needs all events again.
+    // Round down so that this time changes rarely: after each change, the page needs all events again.
     let all_events_from = if has_load { NEVER_US } else { (end / RECENT_US).saturating_sub(1) * RECENT_US };
     let session =
         Session { stream, lines: lines.collect(), operations, end: end - began, all_events_from, answered };
@@ -280,13 +280,13 @@ fn operations(session: &Session, requests: Vec<(String, Request)>, stream: &Stre
 /// Removes what happened after the end of the scenario, when its servers were stopped.
 fn cut(mut session: Session) -> Session {
     let (stream, end) = (&mut session.stream, session.end);
-    // A session needs no clients, and no name.
+    // A session without clients is fine, so drop a VACUOUS verdict. Also replace the placeholder title.
     stream.verdict.take_if(|verdict| verdict.name == "VACUOUS");
     if stream.summary == ["session"] {
         stream.summary = vec!["A simulated cluster".to_string()];
     }
     stream.events.retain(|event| event.at <= end);
-    // The consequences of a fault change with every line that follows.
+    // Drop the explanations of faults: they name later consequences, which change with each new scenario line.
     let faults = stream.events.iter_mut().filter(|event| matches!(event.kind, Kind::Fault | Kind::Crash));
     faults.for_each(|event| event.because.clear());
     stream.faults.retain(|fault| fault.from <= end);

@@ -193,7 +193,7 @@ pub fn assignment(args: &AssignmentArgs, common: &Common, console: &Console) -> 
     }
     let systems = systems(|on| args.on.contains(&on));
     for on in &systems {
-        // This scenario needs every program that any other one needs.
+        // Fail early if a program is not installed: `slow-disk` needs all that any scenario needs.
         run::start("slow-disk", &RunArgs { on: *on, ..RunArgs::default() })?.check()?;
     }
     let dir = super::start::directory(Some(&args.dir), "assignment")?;
@@ -206,7 +206,7 @@ pub fn assignment(args: &AssignmentArgs, common: &Common, console: &Console) -> 
             if is_needed { play(scenario, on, &home(&dir, on).join(scenario), common) } else { Ok(()) }
         })
     };
-    // Systems wait most of the time, so all of them run at once.
+    // Runs on real systems mostly wait, so run all systems in parallel.
     std::thread::scope(|scope| {
         let systems: Vec<_> = systems.iter().map(|on| scope.spawn(|| play_all(*on, false))).collect();
         let results = systems.into_iter().map(|own| own.join().expect("errors are returned"));
@@ -252,7 +252,7 @@ fn play(scenario: &str, on: On, dir: &Path, common: &Common) -> Result<(), Failu
     args.run.is_part = true;
     let common = Common { out: None, quiet: true, ..common.clone() };
     let ended = run::run_silently(scenario, &args, &common)?;
-    // The page shows what another system does, whether a scenario expects it or not. An interrupted run ends the command.
+    // A failed run on etcd or hashicorp/raft is shown on the page. Stop only if it was simulated or interrupted.
     if ended.exit != exit::OK && (on == On::Sim || ended.exit == exit::INCOMPLETE) {
         return Err(Failure { exit: ended.exit, message: format!("{scenario}: {}", ended.verdict) });
     }

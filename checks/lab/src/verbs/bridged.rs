@@ -58,7 +58,7 @@ pub fn run(from: &str, common: &Common, console: &Console) -> Result<u8, Failure
 
 fn walked(path: &PathBuf) -> Result<BridgedTrace, Failure> {
     let text = fs::read_to_string(path).map_err(|error| match error.kind() {
-        std::io::ErrorKind::InvalidData => Failure::data(format!("{}: not a text", path.display())),
+        std::io::ErrorKind::InvalidData => Failure::data(format!("{}: not a text file", path.display())),
         _ => Failure::at(path, &error),
     })?;
     let trace = text.parse::<Trace>();

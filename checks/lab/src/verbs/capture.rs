@@ -27,7 +27,7 @@ const WITH_PAGE: [&str; 3] = ["truncated", "survives", "lease"];
 /// If other options contradict `--capture`, or a file cannot be written.
 pub fn all(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
     if args.scenario.as_deref() != Some("all") || args.on != On::Sim {
-        let says = "`--capture` needs all scenarios in the simulator: lab run all --capture DIR";
+        let says = "`--capture` works only with `all`, in the simulator: lab run all --capture DIR";
         return Err(Failure::usage(says));
     }
     if common.seed.is_some() {

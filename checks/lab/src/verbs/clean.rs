@@ -67,7 +67,7 @@ fn process(run: &Path) -> Option<Pid> {
     (is_number(date, 8) && is_number(time, 6)).then(|| Pid::from_raw(id)).flatten()
 }
 
-/// Returns whether this is the directory of a drill. It has no verdict, which would reveal too much.
+/// Returns whether `lab drill` wrote this directory. It has no verdict file, which would give away the answer.
 fn is_drill(run: &Path) -> bool {
     run.file_name().is_some_and(|name| name.to_string_lossy().contains("-drill"))
 }
@@ -83,7 +83,7 @@ pub(super) fn size(dir: &Path) -> u64 {
     let entries = fs::read_dir(dir).into_iter().flatten().flatten();
     let sizes = entries.map(|entry| match entry.metadata() {
         Ok(data) if data.is_dir() => size(&entry.path()),
-        // Logs of servers have holes.
+        // The servers' logs are sparse files: count only the allocated blocks.
         Ok(data) => data.len().min(data.blocks() * 512),
         Err(_) => 0,
     });

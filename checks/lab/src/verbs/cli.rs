@@ -31,7 +31,7 @@ pub struct RunOptions {
     /// Directory for the files, new or empty [default: runs/TIME-NAME-ID]
     #[arg(long, value_name = "DIR")]
     pub dir: Option<PathBuf>,
-    /// Write no journals: saves disk space, but the servers cannot be checked
+    /// Do not record the servers' inputs (journals): saves disk space, but they cannot be replayed and checked
     #[arg(long)]
     pub no_record: bool,
     /// Keep the servers' data directories, and recordings above 20 MB, even if nothing went wrong (real processes only)
@@ -56,7 +56,7 @@ pub struct RunArgs {
     /// Where the servers run
     #[arg(long, value_enum, default_value_t, value_name = "WHERE")]
     pub on: On,
-    /// With --on etcd: the program [default: etcd on PATH]
+    /// With --on etcd: path of the etcd binary [default: etcd on PATH]
     #[arg(long, value_name = "PATH")]
     pub etcd: Option<String>,
     /// With `all`: number of scenarios at the same time [default: one per processor; 4 with --on udp, 1 with --on etcd or hashicorp]
@@ -118,10 +118,10 @@ pub struct CompareArgs {
     pub scenario: String,
     /// Second scenario [default: the first one again]
     pub other: Option<String>,
-    /// Change the first run, as in `lab run`: pre-vote=off
+    /// Setting for the first run, as in `lab run --set`: pre-vote=off
     #[arg(long, value_name = "KEY=VALUE")]
     pub set: Vec<String>,
-    /// Change the second run
+    /// Setting for the second run, written like --set
     #[arg(long, value_name = "KEY=VALUE")]
     pub vs: Vec<String>,
     /// Where the servers run
@@ -143,7 +143,7 @@ pub struct DrillArgs {
     /// System to run on; etcd and hashicorp have their own list of incidents
     #[arg(long, value_enum, default_value_t, value_name = "WHERE")]
     pub on: On,
-    /// With --on etcd: the program [default: etcd on PATH]
+    /// With --on etcd: path of the etcd binary [default: etcd on PATH]
     #[arg(long, value_name = "PATH")]
     pub etcd: Option<String>,
     /// Directory for the files, new or empty [default: runs/TIME-drill-ID]
@@ -201,7 +201,7 @@ pub struct DiagnoseArgs {
     pub lasts: Duration,
 }
 
-/// A running cluster.
+/// Option that selects a running cluster.
 #[derive(Clone, Debug, Args)]
 pub struct Which {
     /// Directory of the running cluster [default: the newest one in runs/]

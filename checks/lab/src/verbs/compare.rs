@@ -166,7 +166,7 @@ impl Side {
         }
     }
 
-    /// Returns the run as a part of a sentence.
+    /// Returns a phrase that tells this run from `other`, such as "with pre-vote=on" or "as written".
     fn place(&self, other: &Side) -> String {
         match (self.scenario == other.scenario, self.set.is_empty()) {
             (true, true) => "as written".into(),

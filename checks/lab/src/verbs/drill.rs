@@ -32,7 +32,7 @@ const DRILLS: &[Drill] = &[
         cause: "leader-cut-off",
     },
     Drill {
-        page: "The leader changes every few seconds, and writes take long or fail. It began with nobody's deployment.",
+        page: "The leader changes every few seconds, and writes take long or fail. Nothing was deployed.",
         scenario: "flapping",
         cause: "slow-shared-storage",
     },
@@ -57,7 +57,7 @@ const DRILLS: &[Drill] = &[
         cause: "stalled-disk",
     },
     Drill {
-        page: "Whoever leads loses its place after a few seconds, and is fine as soon as it follows.",
+        page: "Each new leader is deposed after a few seconds, and is healthy again as a follower.",
         scenario: "flapping-follows",
         cause: "slow-disk-of-leader",
     },
@@ -66,10 +66,10 @@ const DRILLS: &[Drill] = &[
 /// Maximum number of seeds that are tried until the incident occurs.
 const TRIES: usize = 5;
 
-/// Parts of lines that reveal injected faults.
+/// Substrings that give away the injected faults. Lines with one of them are removed from a drill's files.
 const TELLING: [&str; 2] = ["raftlab_faults_fired", "\"kind\":\"fault\""];
 
-/// Files that exist in production, too: scraped metrics, events, and figures of clients.
+/// Files that a drill hands out, because a real operator would have them too: metrics, events, client statistics.
 const KEPT: [&str; 4] = ["samples.jsonl", "events.jsonl", "load.jsonl", "metrics.prom"];
 
 /// Lists the incidents, or creates the files of one.
@@ -122,14 +122,15 @@ fn begin(drill: &Drill, dir: &Path, common: &Common) -> Result<u64, Failure> {
             return Ok(seed);
         }
         if common.seed.is_some() {
-            let says = format!("with seed {seed} nothing goes wrong in this drill: take another, or none");
+            let says = format!("seed {seed} causes no incident in this drill: change or omit --seed");
             return Err(Failure::data(says));
         }
     }
     Err(Failure::internal(format!("no incident occurred in {TRIES} simulated runs")))
 }
 
-/// Runs the scenario in a hidden directory, and copies the files that production has. Returns whether the incident happened.
+/// Runs the scenario in a hidden directory, and copies its metrics and logs to `dir`. Returns whether the incident
+/// happened.
 fn make(drill: &Drill, seed: u64, dir: &Path, common: &Common) -> Result<bool, Failure> {
     let away = Away(dir.join(".away"));
     let run = RunOptions { dir: Some(away.0.clone()), is_part: true, ..RunOptions::default() };
@@ -144,13 +145,13 @@ fn make(drill: &Drill, seed: u64, dir: &Path, common: &Common) -> Result<bool, F
         let name = name.to_string_lossy();
         if is_kept(&name) {
             let text = fs::read_to_string(away.0.join(&*name)).map_err(failed)?;
-            // Production servers do not count injected faults.
+            // Remove the lines about injected faults: they would give away the answer.
             let lines = text.lines().filter(|line| !TELLING.iter().any(|word| line.contains(word)));
             let lines: String = lines.flat_map(|line| [line, "\n"]).collect();
             fs::write(dir.join(&*name), lines).map_err(failed)?;
         }
     }
-    // The verdict would reveal too much.
+    // The verdict would give away the answer.
     let _ = fs::remove_file(dir.join("verdict.txt"));
     Ok(true)
 }
@@ -164,7 +165,7 @@ impl Drop for Away {
     }
 }
 
-/// Returns whether a file exists in production, too.
+/// Returns whether a drill hands out `file`: only metrics and logs, which a real operator would have too.
 fn is_kept(file: &str) -> bool {
     KEPT.contains(&file) || Path::new(file).extension().is_some_and(|extension| extension == "log")
 }

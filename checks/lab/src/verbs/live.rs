@@ -138,7 +138,7 @@ pub fn report(dir: &Path, console: &Console) -> Result<u8, Failure> {
     Ok(exit)
 }
 
-/// Parses a command whose verb belongs to the group.
+/// Parses `line` as a scenario command. Fails if its first word is not one of the commands in `group`.
 fn command(line: &str, group: Group, program: &str) -> Result<Command, Failure> {
     let verb = line.split_whitespace().next().unwrap_or_default();
     let names = VERBS.iter().filter(|verb| verb.group == group).map(|verb| verb.name);

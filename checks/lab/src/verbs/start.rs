@@ -31,7 +31,7 @@ use crate::scenario::{Command, Scenario};
 /// are small, so those stay as they are.
 const JOURNAL_BYTES_MAX: u64 = 4_000_000;
 
-/// Maximum size of a live run in which nothing went wrong, in bytes.
+/// Size in bytes above which the recordings of a successful run on real processes are deleted.
 const RUN_BYTES_MAX: u64 = 20_000_000;
 
 /// A run that a command has prepared, but not yet started.
@@ -133,7 +133,7 @@ impl Start {
         self.check()?;
         let Start { on, command, name, initial_voters, mut flags, scenario, is_repeated } = self;
         let dir = directory_of(options, common, &name)?;
-        // Without --seed, a simulated run is the one for which the scenario was written.
+        // Simulated runs default to seed 1, for which the scenarios were written. Other runs get a random seed.
         let seed = common.seed.unwrap_or_else(|| if on == On::Sim { 1 } else { draw_seed() });
         let command = command + &typed(options);
         let rerun = format!("{command} --seed {seed}");
@@ -153,7 +153,7 @@ impl Start {
             let is_kept = options.keep_data || !(is_good || options.is_scraped);
             tidy(&dir, is_kept);
             if !is_kept && !options.is_scraped && !shows_violation && size(&dir) > RUN_BYTES_MAX {
-                // If that fails, the run only takes more space.
+                // Ignore errors: the files then only take more disk space.
                 let _ = delete_recordings(&dir);
             }
         }
@@ -166,7 +166,7 @@ fn compress_journals(dir: &Path) {
     let files = fs::read_dir(dir).into_iter().flatten().flatten();
     let files: Vec<_> = files.filter_map(|file| Some((file.path(), file.metadata().ok()?.len()))).collect();
     if files.iter().map(|(_, bytes)| bytes).sum::<u64>() > JOURNAL_BYTES_MAX {
-        // If that fails, the run only takes more space.
+        // Ignore errors: the files then only take more disk space.
         files.par_iter().for_each(|(path, _)| _ = journal::compress(path));
     }
 }
@@ -193,7 +193,7 @@ fn tidy(run: &Path, is_kept: bool) {
     let servers =
         entries.filter(|entry| entry.file_name().to_str().is_some_and(|name| server_name(name).is_ok()));
     for server in servers {
-        // If that fails, the run only takes more space.
+        // Ignore errors: the files then only take more disk space.
         let _ = if is_kept { free_zeros(&server.path()) } else { fs::remove_dir_all(server.path()) };
     }
 }

@@ -187,7 +187,7 @@ async fn supervise(plan: Plan, to: Where, listener: Option<UnixListener>) -> Res
         Ok::<_, Failure>(())
     };
     let finished = tokio::select! {
-        // A simulated run ends here, before a handler for signals exists: Ctrl-C ends the program.
+        // Poll in order: a simulated run finishes before the signal handler is installed, so Ctrl-C kills it.
         biased;
         done = work => Some(done),
         () = interrupt() => None,
@@ -209,7 +209,7 @@ async fn supervise(plan: Plan, to: Where, listener: Option<UnixListener>) -> Res
     if let Some(serving) = serving {
         let told = result.as_ref().map_or_else(|failure| failed(&cluster, failure), Clone::clone);
         ends.send_replace(Some(told));
-        // Commands that wait for the result read it first.
+        // Give waiting commands, such as `lab down`, time to read the result before exiting.
         let _ = tokio::time::timeout(READS_WITHIN, serving).await;
         let _ = fs::remove_file(plan.dir.join(SOCKET));
     }
@@ -246,7 +246,7 @@ pub fn interrupted() -> Result<Arc<AtomicBool>, Failure> {
 /// Waits for Ctrl-C or SIGTERM.
 async fn interrupt() {
     let Ok(mut terminate) = signal(SignalKind::terminate()) else {
-        // Without a handler the signal ends this program, and its servers see that.
+        // Without a handler, the signal kills this program. Its servers exit when their stdin closes.
         return std::future::pending().await;
     };
     tokio::select! {

@@ -22,10 +22,10 @@ use raftlab_judge::journals::{self, IncarnationId, Options};
 pub struct ValidateArgs {
     /// Directory of a run, or directory with the journals of all servers (`node --record DIR`)
     pub dir: PathBuf,
-    /// Incarnation that was killed, such as `n1-2` for the second one of n1: its journal has no end
+    /// Server process that was killed, so its journal may end abruptly: `n1-2` is the second start of n1
     #[arg(long, value_name = "INCARNATION", value_parser = life)]
     pub killed: Vec<IncarnationId>,
-    /// Disable this rule in the replay, as in the processes that wrote the journals
+    /// Disable this rule in the replay; use it if the recorded servers ran with the rule disabled
     #[arg(long, value_name = "RULE", value_parser = rule)]
     pub without: Option<Rule>,
 }

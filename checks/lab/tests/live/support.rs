@@ -55,8 +55,8 @@ pub fn run_patiently(home: &Path, name: &str, on: &str) -> String {
     let script = library::find(name).expect("a scenario").to_string().replace("wait 300ms", "wait 900ms");
     let patient = |line: &str| match line.split_once(" within ") {
         Some((expected, _)) => format!("{expected} within 30s\n"),
-        // One late answer of the leader would end `steady`.
-        None => line.replace("expect steady for", "wait") + "\n",
+        // One late answer of the leader would end `same leader`.
+        None => line.replace("expect same leader for", "wait") + "\n",
     };
     run_script(home, name, &script.lines().map(patient).collect::<String>(), on)
 }

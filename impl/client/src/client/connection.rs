@@ -52,7 +52,7 @@ pub struct Connection {
     open: Option<Box<OpenConnection>>,
 }
 
-/// Response body without an end. It occupies the connection.
+/// Response body that keeps arriving, such as that of `/events`. No other request can use its connection.
 #[derive(Debug)]
 pub struct Stream {
     server: SocketAddr,
@@ -209,7 +209,7 @@ impl Connection {
         let server = self.server;
         let unreachable = |error: String| Reason::Unreachable { server, error };
         let stream = TcpStream::connect(server).await.map_err(|error| unreachable(error.to_string()))?;
-        // A request is one write, so nothing is gained by delaying it.
+        // Disable Nagle's algorithm: a request is a single write, so there is nothing to wait for.
         stream.set_nodelay(true).map_err(|error| unreachable(error.to_string()))?;
         let shaken = http1::handshake(TokioIo::new(stream)).await;
         let (sender, connection) = shaken.map_err(|error| unreachable(error.to_string()))?;
@@ -264,11 +264,11 @@ impl OpenConnection {
 }
 
 impl Driver {
-    /// Moves bytes until `future` completes. It also completes if the connection ends.
+    /// Sends and receives on the connection until `future` completes. If the connection ends, `future` completes too.
     async fn drive<F: Future>(&mut self, future: F) -> F::Output {
         let mut future = pin!(future);
         poll_fn(|context| {
-            // The connection comes first, so that `future` sees what has just arrived.
+            // Poll the connection first, so that `future` sees the bytes that have just arrived.
             self.connection.take_if(|connection| Pin::new(connection).poll(context).is_ready());
             future.as_mut().poll(context)
         })

@@ -19,7 +19,7 @@ pub struct Events {
 #[derive(Debug, Default)]
 struct Lines {
     bytes: Vec<u8>,
-    /// Position up to which lines were returned.
+    /// Offset in `bytes` of the first line that has not been returned yet.
     start: usize,
 }
 

@@ -1,4 +1,4 @@
-//! Requests, which are sent until a response settles them or the deadline passes.
+//! Retry loop of the client: sends a request until it gets a final response or the deadline passes.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use super::connection::{BODY_BYTES_MAX, Connection, HttpRequest};
 use super::outcome::{Failure, Reason};
 use super::{Client, SERVERS_MAX};
 
-/// Time that an attempt waits longer than the server does, so that the server's own timeout error arrives.
+/// Extra time that the client waits beyond the server's timeout, so that the server's timeout error can still arrive.
 const GRACE: Duration = Duration::from_millis(100);
 
 /// Request with its rules for retries.
@@ -23,7 +23,7 @@ pub struct Request {
     pub http: HttpRequest,
     /// Maximum size of the response body, in bytes.
     pub body_bytes_max: usize,
-    /// Time for one server to respond; that of the client's options if absent.
+    /// Time for one server to respond. If `None`, the client's `attempt_timeout` applies.
     pub attempt: Option<Duration>,
     /// Tells whether the request can change anything.
     pub is_change: bool,

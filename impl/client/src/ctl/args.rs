@@ -353,7 +353,7 @@ pub struct FaultArgs {
 fn seconds(text: &str) -> Result<Duration, String> {
     let seconds = text.parse().ok().and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
     let seconds = seconds.filter(|seconds| !seconds.is_zero() && *seconds <= Duration::from_secs(86_400));
-    seconds.ok_or_else(|| "it must be more than 0 and at most 86400".into())
+    seconds.ok_or_else(|| "expected a number of seconds above 0 and at most 86400".into())
 }
 
 impl From<ConsistencyArg> for Consistency {

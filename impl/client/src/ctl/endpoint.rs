@@ -137,8 +137,8 @@ async fn selected_servers(args: &ClusterArgs, common: &Common) -> Result<Vec<Ser
     }
 }
 
-/// Returns all members of the cluster to which the given servers belong. An address that no server knows is taken
-/// from `given`.
+/// Returns the client addresses of all members of the cluster to which the `given` servers belong. If the member list
+/// lacks a member's address, uses the `given` address at which that member responds.
 pub async fn cluster_of(given: Vec<SocketAddr>, timeout: Duration) -> Result<Vec<ServerAddress>, Failure> {
     let members = members_of(&given, timeout).await?;
     let ask =

@@ -65,7 +65,7 @@ async fn add(args: &AddArgs, common: &Common, output: &Output) -> Result<Members
     let request = MemberRequest::AddLearner { server: server.clone(), peer: args.peer, http: args.http };
     let members = match client.change(&request).await {
         Ok(members) => members,
-        // The server may be a learner all the same: if this request took effect although it failed, or if an earlier
+        // The server may be a learner despite the error: this request may have taken effect, or an earlier
         // `ctl member add` ended before the promotion. Then continue with the promotion.
         Err(failure) => match current_members(&client, common).await {
             Some(members)
@@ -84,8 +84,8 @@ async fn add(args: &AddArgs, common: &Common, output: &Output) -> Result<Members
     promote_when_caught_up(&mut client, &server, args.wait, common).await
 }
 
-/// Returns whether `ctl member add` must report a failure although the server is already a learner. With `--learner`,
-/// there is nothing left to do for it, so the refusal is the result.
+/// Returns whether `ctl member add` must report `failure` although the server is already a learner. This is the case
+/// if the request had no effect, and no promotion follows (`--learner`).
 fn must_report(failure: &client::Failure, args: &AddArgs) -> bool {
     args.learner && matches!(failure, client::Failure::NotDone(_))
 }

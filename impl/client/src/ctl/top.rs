@@ -48,7 +48,7 @@ pub(super) fn run(args: &TopArgs, common: &Common, output: &Output) -> Result<()
     let mut monitor = Monitor::new(addresses, common.timeout.min(TIMEOUT_MAX));
     if args.once {
         let view = runtime.block_on(async {
-            // Rates need two updates. Also, the first one may find more members.
+            // Query the servers twice: commits per second need two samples, and the first query may find more members.
             monitor.update().await;
             tokio::time::sleep(args.interval).await;
             monitor.update().await

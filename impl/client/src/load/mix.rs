@@ -3,7 +3,7 @@
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 
-/// Draws keys, and whether to read or to write them. A seed and the number of a client determine all draws.
+/// Random choice of keys, and of whether to read or write them. The same seed and client number give the same choices.
 #[derive(Clone, Debug)]
 pub struct OperationMix {
     seed: u64,
@@ -30,13 +30,13 @@ impl OperationMix {
         (self.below(self.keys), self.below(reads + writes) < reads)
     }
 
-    /// Returns a value that no other write of this seed has.
+    /// Returns a unique value to write: no other call, by any client with the same seed, returns it.
     pub fn next_value(&mut self) -> String {
         self.written += 1;
         format!("{:x}.{}.{}", self.seed, self.client, self.written)
     }
 
-    /// Returns a random number below `limit`, or 0 if `limit` is 0. The bias of the remainder is negligible here.
+    /// Returns a random number below `limit`, or 0 if `limit` is 0. The modulo bias is negligible here.
     pub fn below(&mut self, limit: u64) -> u64 {
         self.rng.next_u64() % limit.max(1)
     }

@@ -28,7 +28,7 @@ pub enum Answer<T> {
     Unknown(Cow<'static, str>),
 }
 
-/// Client of a raftlab cluster, as a target.
+/// Adapter through which the load generator sends requests to a raftlab cluster.
 #[derive(Debug)]
 pub struct ClusterTarget {
     /// Client that sends the requests.

@@ -18,7 +18,7 @@ pub const PROFILE: &str = "disk-profile.json";
 #[derive(Debug)]
 pub struct Directory {
     path: PathBuf,
-    /// Open directory, to sync file names.
+    /// Handle of the directory itself. Syncing it makes file creations, renames and removals durable.
     handle: fs::File,
     /// Lock file; `None` if no server has ever used the directory. The operating system releases the lock when the
     /// process ends, even after a crash.
@@ -97,7 +97,7 @@ pub fn create_durably(path: &Path) -> io::Result<()> {
     fs::create_dir_all(path)?;
     let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
     match fs::File::open(parent.unwrap_or(Path::new("."))).and_then(|parent| parent.sync_all()) {
-        // An administrator created the directory, in a parent that this server cannot write to.
+        // This server may not open the parent to sync it. Accept that if the directory already existed.
         Err(error) if existed && error.kind() == ErrorKind::PermissionDenied => Ok(()),
         synced => synced,
     }

@@ -40,7 +40,7 @@ pub enum Fault {
 struct State {
     files: Vec<Contents>,
     names: BTreeMap<String, usize>,
-    /// Names that survive a crash. `changes` came later and may be lost.
+    /// File names as they are on disk, where they survive a crash. The later `changes` may be lost.
     synced_names: BTreeMap<String, usize>,
     changes: Vec<(NameChange, CacheState)>,
     operations: u64,
@@ -49,10 +49,10 @@ struct State {
     skips_syncs: bool,
 }
 
-/// State of a name change in the page cache.
+/// State of a file creation, rename or removal: whether it has reached the disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum CacheState {
-    /// The next sync writes it.
+    /// The change is only in the page cache. The next sync writes it to disk.
     Dirty,
     /// A sync failed. The cache considers the change written, but it is not on disk.
     Lost,
@@ -78,8 +78,8 @@ struct Contents {
 }
 
 impl MemoryDisk {
-    /// Returns the disk as the machine finds it after a crash. `survives` decides for each sector and each name change
-    /// that was not synced. `self` does not change.
+    /// Returns a copy of the disk as it is after a crash of the machine. `survives` is called for each unsynced sector
+    /// and each unsynced file creation, rename or removal, and returns whether to keep it.
     #[must_use]
     pub fn crash(&self, mut survives: impl FnMut() -> bool) -> MemoryDisk {
         let State { files, synced_names, changes, .. } = self.state().clone();
@@ -161,7 +161,7 @@ impl MemoryDisk {
         (state, fault)
     }
 
-    /// Changes a name, unless a fault is due.
+    /// Creates, renames or removes a file, unless an injected fault makes this operation fail.
     fn change(&self, change: NameChange) -> io::Result<()> {
         let (mut state, fault) = self.operation();
         fault.map_or(Ok(()), |fault| Err(fault.error()))?;
@@ -189,7 +189,7 @@ impl NameChange {
     fn apply(&self, names: &mut BTreeMap<String, usize>) {
         match self {
             NameChange::Create(name, file) => _ = names.insert(name.clone(), *file),
-            // The file may not have survived the crash.
+            // `from` may not exist, if a crash has undone its creation.
             NameChange::Rename(from, to) => {
                 if let Some(file) = names.remove(from) {
                     names.insert(to.clone(), file);

@@ -34,7 +34,7 @@ pub struct Head {
 /// Kind of record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// Start of an incarnation.
+    /// Start of the server process.
     Begin = 1,
     /// Step of the core.
     Step = 2,
@@ -54,11 +54,11 @@ impl Kind {
 /// Record of a journal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Record {
-    /// Start of an incarnation.
+    /// Start of the server process, with the settings and disk contents that the core started from.
     CoreStart(Box<CoreStart>),
-    /// Step of the core. Files always contain the outcome. It is optional for other users of this type.
+    /// Input of the core, and a summary of its result. The summary is never `None` in a record read from a file.
     Step(Step, Option<Outcome>),
-    /// All effects that waited for the disk were passed to it.
+    /// The host handed all waiting writes to the disk, as one batch.
     Batch,
     /// Input in which the core panicked.
     Unfinished(Step),
@@ -69,7 +69,7 @@ pub enum Record {
     },
 }
 
-/// Start of an incarnation.
+/// First record of a journal: the settings and disk contents that the core started from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CoreStart {
     /// Real time of the start, in microseconds on the machine's monotonic clock.
@@ -173,7 +173,7 @@ impl Head {
         bytes
     }
 
-    /// Returns the checksum that binds records to this file.
+    /// Returns the checksum of this header. Each record's checksum includes it, so a record is valid only in this file.
     pub fn seed(&self) -> u32 {
         crc32c::crc32c(&self.encode())
     }

@@ -20,7 +20,7 @@ pub struct Bytes(#[serde(with = "raftlab_core::bytes")] pub Arc<[u8]>);
 /// Command to the state machine, stored in a log entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Command {
-    /// Opens a session under the rule of older logs: the least recently used session expires. New entries use
+    /// Opens a session as older versions did: if too many are open, the least recently used expires. New entries use
     /// [`Command::Open`].
     OpenLegacy,
     /// Executes an operation. In a session it is executed once, no matter how often it is sent; without a session,

@@ -44,7 +44,7 @@ const PAYLOAD: u8 = 1;
 /// Type of a block with a record header.
 const HEAD: u8 = 2;
 
-/// Input for the checksums of all record headers in one segment.
+/// Values needed to write and check the records of one segment: the seed of their checksums, and the format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Seed {
     /// Checksum of the segment header.
@@ -171,8 +171,8 @@ pub fn read(segment: &[u8], seed: Seed, at: usize) -> Found<'_> {
     let missing = match end {
         Some(end) if end > segment.len() => return Found::Damaged("it is longer than its segment"),
         Some(end) => lacks_a_sector(segment, at, end),
-        // The header is in the same sector as the beginning of the payload, so after a crash all of this is
-        // missing.
+        // There is no valid record header. A crash explains that only if the header's sector was not written, so the
+        // rest of that sector must be zeros.
         None => is_zero(&segment[at..end_of_sector(at).min(segment.len())]),
     };
     if missing {

@@ -88,7 +88,7 @@ fn new_log(names: Vec<String>) -> Result<Recovered, OpenError> {
     Ok(Recovered { durable: Durable::default(), last: None, leftovers: names, report })
 }
 
-/// Returns the number of the last checkpoint. No earlier segment is needed.
+/// Returns the number of the first segment that recovery must read: the last checkpoint, which needs no earlier one.
 fn first_needed<D: Disk>(disk: &D, identity: Identity, numbers: &[u64]) -> Result<Option<u64>, OpenError> {
     for number in numbers.iter().rev() {
         if read_segment(disk, identity, *number, HEADER_BYTES as u64)?.0.is_checkpoint {

@@ -46,7 +46,7 @@ pub struct Header {
     pub number: u64,
     /// Length of the file in bytes.
     pub len: u64,
-    /// Offset at which the initial records end. They were synced before the segment got its name.
+    /// End offset of the records that the segment was created with. They were synced, so a crash cannot tear them.
     pub initial_end: u64,
     /// True if the segment is a checkpoint, so that no earlier segment is needed.
     pub is_checkpoint: bool,

@@ -21,9 +21,9 @@ const SLICE_BYTES: u64 = 512 << 10;
 pub struct Spare<F> {
     file: F,
     len: u64,
-    /// Offset in the file. All bytes before it are zero and synced.
+    /// Offset up to which the file has been filled with zeros and synced.
     clean: u64,
-    /// Offset in the file. All bytes from there on were zero from the beginning.
+    /// Offset up to which the file must be filled with zeros. Any bytes after it are already zero.
     end: u64,
 }
 

@@ -34,7 +34,7 @@ pub enum Arrival {
 pub struct Arrivals {
     incarnation: u64,
     highest: u64,
-    /// One bit for each number, in a ring: `seen[number / 64 % WORDS]`.
+    /// Ring buffer with one bit per sequence number, set if it has arrived. The bit is in `seen[number / 64 % WORDS]`.
     seen: [u64; SLOTS],
 }
 
@@ -89,7 +89,7 @@ impl Arrivals {
         was_seen
     }
 
-    /// Clears the words after `last` up to `next`. Their slots still contain numbers that have left the window.
+    /// Zeroes the 64-bit words `last + 1..=next` of the ring `seen`, which still hold bits of old sequence numbers.
     fn clear(&mut self, last: u64, next: u64) {
         for word in (last + 1..=next).take(self.seen.len()) {
             self.seen[slot(word)] = 0;
@@ -97,7 +97,7 @@ impl Arrivals {
     }
 }
 
-/// Returns the position of a word in the ring.
+/// Returns the index in the ring buffer `seen` for `word`, which is a sequence number divided by 64.
 fn slot(word: u64) -> usize {
     (word % WORDS) as usize
 }

@@ -16,8 +16,8 @@ pub struct InFlight {
 }
 
 impl InFlight {
-    /// Counts another message if it may be sent now, and returns whether it may. `now` is in microseconds, on any clock
-    /// of this process.
+    /// Returns whether another message with entries may be sent, and if so counts it as in flight. `now` is in
+    /// microseconds, on any clock of this process.
     pub fn start_another(&mut self, now: u64) -> bool {
         if now.saturating_sub(self.last) >= ACK_TIMEOUT {
             self.messages = 0;

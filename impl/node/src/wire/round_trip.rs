@@ -5,8 +5,8 @@
 
 use std::time::Duration;
 
-/// Maximum age of a timestamp that is echoed. An older one says nothing about the network. Also the maximum valid
-/// result.
+/// Maximum age in microseconds of a peer's timestamp that is still echoed back to it. Measured round-trip times above
+/// this limit are discarded, too.
 const HELD_MICROS_MAX: u64 = 10_000_000;
 
 /// Timestamps in a datagram: the low 32 bits of microseconds. Each server uses its own clock.
@@ -45,7 +45,7 @@ impl RoundTrip {
             return None;
         }
         let micros = (low_bits(now) | 1).wrapping_sub(stamps.echo).wrapping_sub(stamps.held);
-        // A higher value comes from a delayed or duplicate datagram, or from a peer that restarted.
+        // Discard a time above the limit: it comes from a delayed or duplicate datagram, or a peer that restarted.
         let measured =
             Some(Duration::from_micros(micros.into())).filter(|_| u64::from(micros) <= HELD_MICROS_MAX)?;
         let mean = self.smoothed.map_or(measured, |mean| (mean * 7 + measured) / 8);

@@ -121,7 +121,7 @@ pub async fn serve(
                     if !connections.close_longest(|_, phase| matches!(phase, Phase::Receive { .. })) {
                         continue;
                     }
-                    // The new connection takes the file descriptor of the closed one.
+                    // Wait until a connection has ended, so that the number of open file descriptors stays limited.
                     if let Some(ended) = tasks.join_next_with_id().await {
                         connections.forget(ended);
                     }
@@ -132,7 +132,7 @@ pub async fn serve(
     }
     while !tasks.is_empty() {
         connections.close_waiting_for(Duration::ZERO);
-        // A response is still in progress.
+        // Give the requests that are still being handled some time to finish, then check again.
         let _ = tokio::time::timeout(RETRY_DELAY, tasks.join_next()).await;
     }
 }
@@ -213,7 +213,7 @@ impl Connection {
     }
 
     async fn serve(self: Arc<Self>, stream: TcpStream, router: Router) {
-        // A response is one small write, so nothing is gained by delaying it.
+        // Disable Nagle's algorithm: a response is one small write, so there is nothing to wait for.
         let _ = stream.set_nodelay(true);
         let router = TowerToHyperService::new(router);
         let answer = service_fn(|request| Arc::clone(&self).answer(request, &router));
@@ -229,13 +229,13 @@ impl Connection {
         request: Request<Incoming>,
         router: &TowerToHyperService<Router>,
     ) -> Result<hyper::Response<ResponseBody>, Infallible> {
-        // A client that sends the next request has read the last response.
+        // The client has read the previous response, so stop counting its bytes towards the memory limit.
         self.release();
         *self.phase() = Phase::Receive { since: Instant::now() };
         let (head, body) = request.into_parts();
         let body = self.read(body).await;
         *self.phase() = Phase::Handle;
-        // The rest of the body is a command, and the number of waiting commands has its own limit.
+        // Stop counting the body towards the memory limit: requests that wait for the core have their own limit.
         self.release();
         let response: Response = match body {
             Ok(body) => router.call(Request::from_parts(head, Body::from(body))).await?,
@@ -263,7 +263,7 @@ impl Connection {
     /// Reads the whole body of a request.
     async fn read(&self, mut body: Incoming) -> Result<Bytes, ErrorResponse> {
         let too_large = || {
-            let message = format!("the request is too large: its body may have {BODY_BYTES_MAX} bytes");
+            let message = format!("the request is too large: its body exceeds {BODY_BYTES_MAX} bytes");
             error_response(Code::TooLarge, message)
         };
         if body.size_hint().lower() > BODY_BYTES_MAX as u64 {

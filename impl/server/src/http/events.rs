@@ -24,7 +24,7 @@ pub async fn events(
     let Ok(permit) = READERS.try_acquire() else {
         return Err(error_response(
             Code::Busy,
-            format!("{READERS_MAX} clients already read the events: try again later"),
+            format!("too many clients are reading /events (limit {READERS_MAX}): try again later"),
         ));
     };
     let events = BroadcastStream::new(app.handle.shared().events()).map(move |event| {

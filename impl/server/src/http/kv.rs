@@ -127,7 +127,7 @@ fn in_session(session: Option<SessionRequest>) -> Result<Option<Request>, ErrorR
         return Err(error_response(
             Code::Malformed,
             format!(
-                "a session may have {UNANSWERED_MAX} unanswered commands, but the sequence is {sequence} and \
+                "a session may have {UNANSWERED_MAX} unanswered commands, but `sequence` is {sequence} and \
                  `unanswered` is {unanswered}: set `unanswered` to the first command without a response"
             ),
         ));

@@ -41,7 +41,7 @@ const NORMAL_RATE_PPM: u64 = 1_000_000;
 /// ID of the requests that the server makes itself. No client waits for their replies.
 const OWN_REQUEST: RequestId = RequestId(0);
 
-/// Thread that writes the log.
+/// Choice of the thread that writes the log to disk.
 #[derive(Debug)]
 pub enum Disk {
     /// The core thread, which waits for each write.
@@ -108,7 +108,7 @@ impl Core {
         }
     }
 
-    /// Writes the batch of this turn, or hands it to the disk thread, and sends the messages and replies. The journal
+    /// Writes the waiting batch, or hands it to the disk thread, and sends the messages and replies. The journal
     /// is written first: nothing may leave the server before the inputs that caused it are recorded.
     fn release(&mut self) -> Result<(), EndError> {
         loop {

@@ -113,7 +113,7 @@ pub enum Rejected {
     #[error("the server has stopped")]
     Stopped,
     /// The command does not fit into a datagram.
-    #[error("the command is too large: key and value, with some overhead, may have {bytes_max} bytes")]
+    #[error("the command is too large: key, value and overhead must fit in {bytes_max} bytes")]
     TooLarge {
         /// Maximum size of a command.
         bytes_max: usize,
@@ -150,7 +150,7 @@ pub enum ChaosError {
     )]
     TooLong,
     /// The clock's rate is out of range.
-    #[error("rate_percent must be 0 to 10000, and not {0}")]
+    #[error("clock speed {0} is out of range: rate_percent must be 0 to 10000 (100 is normal speed)")]
     Rate(f64),
     /// The file that stores the disk's fault for the next start cannot be written.
     #[error("cannot save the disk's fault: {0}")]

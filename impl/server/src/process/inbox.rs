@@ -28,7 +28,7 @@ const QUEUE_MAX: usize = 8192;
 /// Maximum number of inputs taken from one source before the core sends and writes.
 const BATCH_MAX: usize = 1024;
 
-/// Number of waiting clients from which on the core thread yields once, so that more inputs share a batch.
+/// Minimum number of waiting clients at which the core thread yields the CPU once, to collect a larger batch.
 const YIELD_FROM: usize = 32;
 
 /// Poll token: the queue has inputs.
@@ -44,7 +44,7 @@ pub struct Inbox {
     polled: Option<PolledSocket>,
 }
 
-/// Socket of a core thread that listens itself.
+/// UDP socket that the core thread polls itself, when there is no listener thread.
 #[derive(Debug)]
 struct PolledSocket {
     listener: Listener,
@@ -140,7 +140,7 @@ impl PolledSocket {
         self.socket_waker.is_sleeping.store(true, Ordering::SeqCst);
         fence(Ordering::SeqCst);
         match queue.try_recv() {
-            // This input was sent before its sender could see that this thread sleeps.
+            // Do not sleep: this input may have been sent before `is_sleeping` was set, so no wake-up would follow.
             Ok(input) => into.push(input),
             // A signal can interrupt the poll. Then nothing has arrived.
             Err(_) => _ = self.poll.poll(&mut self.events, Some(wait)),

@@ -92,7 +92,7 @@ impl Port {
         }
     }
 
-    /// Tells another server the current incarnation of this one.
+    /// Sends `server` a datagram without a message, to announce this server's incarnation (it grows with each start).
     fn greet(&self, server: NodeId) {
         self.send(server, None, &mut Vec::new());
     }
@@ -119,7 +119,7 @@ impl Port {
                 for delay in delays {
                     self.shared.traffic.sent(kind, datagram.len());
                     let datagram = Datagram::Out(address, datagram.to_vec());
-                    // The receiving thread ends with the process.
+                    // This fails only if the thread that delivers delayed datagrams has ended, at shutdown.
                     let _ = delay_queue.send(Delayed { due: now + delay, datagram });
                 }
             }

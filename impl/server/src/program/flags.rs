@@ -95,7 +95,7 @@ pub struct Flags {
     /// Number of log entries that trigger a snapshot and log compaction; 0 for never
     #[arg(long, default_value_t = 10_000, value_name = "N")]
     pub snapshot_count: u64,
-    /// Sync policy for the log
+    /// Whether writes to the write-ahead log are synced to disk
     #[arg(long, value_enum, default_value_t, value_name = "WHEN")]
     pub fsync: Fsync,
     /// Order in which a leader writes entries to its own disk and sends them
@@ -113,7 +113,7 @@ pub struct Flags {
     /// Number of HTTP threads [default: half of the processors, at most 4]
     #[arg(long, default_value_t = http_threads(), hide_default_value = true, value_name = "N", value_parser = threads)]
     pub http_threads: usize,
-    /// Maximum number of client connections; lower if the limit on open files is lower
+    /// Maximum number of client connections; reduced if the limit on open files does not allow that many
     #[arg(long, default_value_t = CONNECTIONS_MAX, value_name = "N", value_parser = connections)]
     pub max_connections: usize,
     /// Enable fault injection in links, disk and clock; only with loopback addresses
@@ -169,10 +169,10 @@ pub enum Fsync {
 /// Order of disk writes and messages on a leader.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub enum Io {
-    /// Send entries while the own disk writes them (dissertation 10.2.1).
+    /// Send entries to followers while the leader's disk writes them (dissertation 10.2.1).
     #[default]
     Parallel,
-    /// Wait for the own disk, then send.
+    /// Write entries to the leader's disk first, then send them.
     Inline,
 }
 
@@ -206,7 +206,7 @@ impl Flags {
                 "there is no home directory for the cluster's key file: set --cluster-key-file".into(),
             )
         };
-        // The system's randomness: no two starts share a seed.
+        // Take the seed for election timeouts from the operating system, so that it differs at each start.
         let seed = RandomState::new().build_hasher().finish();
         Ok(Options {
             cluster,
@@ -288,7 +288,7 @@ impl Flags {
             Reads::Index => ReadMode::Index,
             Reads::Log => ReadMode::Log,
             Reads::Lease => {
-                // Two clocks differ most if one is fast and the other one is slow.
+                // `drift` is how far two servers' clocks can move apart during one `promise`.
                 #[expect(
                     clippy::cast_precision_loss,
                     clippy::cast_possible_truncation,
@@ -319,7 +319,7 @@ fn percent(text: &str) -> Result<f64, String> {
     let number: f64 =
         number.trim().parse().map_err(|_| "write the drift as a percentage: 10%".to_string())?;
     if !(0.0..=100.0).contains(&number) {
-        return Err(format!("the drift must be 0% to 100%, and not {number}%"));
+        return Err(format!("{number}% is out of range: the drift must be 0% to 100%"));
     }
     Ok(number / 100.0)
 }

@@ -23,7 +23,7 @@ use crate::search::{Others, Search, split};
 use crate::settings::Cluster;
 use crate::tally::Tally;
 
-/// Limits by the number that is sent in a [`Status`].
+/// All limits that can end a search. A [`Status`] names a limit by its index in this list.
 const LIMITS: [Limit; 6] =
     [Limit::States, Limit::Depth, Limit::Time, Limit::Memory, Limit::Interrupt, Limit::Violation];
 /// Number of checkpoints that each process keeps. If a process dies while writing one, the previous checkpoint still
@@ -168,7 +168,7 @@ impl<const W: usize> Search<'_, W> {
             if let Some(error) = self.machine.error() {
                 return Err(error);
             }
-            // A limit ended this level early. Its remaining states only show that there are more.
+            // If a limit ended the level early, keep its unexpanded states, so the search is not taken for complete.
             self.frontier.extend(left);
         }
         Ok(())
@@ -345,7 +345,7 @@ impl<const W: usize> Search<'_, W> {
             .iter()
             .filter(|&round| statuses.iter().all(|status| status.saved.contains(round)));
         let none =
-            || Error::Checkpoint(own.display().to_string(), "no checkpoint exists in every process".into());
+            || Error::Checkpoint(own.display().to_string(), "the processes have none in common".into());
         let directory = own.join(format!("{:012}", common.max().ok_or_else(none)?));
         let to_error =
             |error: io::Error| Error::Checkpoint(directory.display().to_string(), error.to_string());

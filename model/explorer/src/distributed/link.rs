@@ -55,7 +55,7 @@ struct Mailbox {
     replies: Vec<(Capability<u64>, Packet)>,
     answers: Vec<(u64, Bytes)>,
     statuses: BTreeMap<(u64, u32), Status>,
-    /// Rounds below this number must end early.
+    /// A process has asked to end all rounds below this number early.
     ended_below: u64,
     activator: Option<Activator>,
 }
@@ -95,9 +95,9 @@ impl Link {
                 .map_err(to_error)?;
         let builder = builders.pop().ok_or(Error::Cluster("timely has no worker".into()))?;
         let allocator = Allocator::Tcp(builder.build());
-        // Parks when idle, because the threads that expand states need the time.
+        // Sleep when idle instead of spinning: the threads that expand states need the CPU.
         let config = timely::WorkerConfig::default().idle_spin(Duration::ZERO);
-        // Without a clock, timely never parks.
+        // Pass a clock: without one, timely never puts its thread to sleep.
         let mut worker = Worker::new(config, allocator, Some(Instant::now()));
         let mailbox = Rc::new(RefCell::new(Mailbox::default()));
         let mut input = InputHandle::new();

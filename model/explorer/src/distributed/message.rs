@@ -41,9 +41,9 @@ pub(crate) struct Status {
     pub left: u64,
     /// Number of new states that were found in the current level.
     pub frontier: u64,
-    /// Properties with a finding in an earlier level, as a bit set.
+    /// Bit set of the properties that were already violated or reached in an earlier level.
     pub reported: u32,
-    /// Lowest fingerprint of a finding in this level, for each property. `None` if there is no finding.
+    /// Lowest fingerprint of a state in this level that violates or reaches the property, for each property.
     pub found: Vec<Option<u64>>,
     /// Lowest fingerprint of a state in which the model's code panicked, if there is one.
     pub panic: Option<u64>,

@@ -31,7 +31,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_millis(50);
 pub(crate) struct Member<const W: usize> {
     pub link: Link,
     pub partition: Arc<Partition<W>>,
-    /// Candidates that wait for an answer, by query number.
+    /// Possibly new states that wait for their owner process to say whether they are new, by query number.
     pending: HashMap<u64, Vec<Candidate<W>>>,
     next_query: u64,
     /// Number of fingerprints that were sent to their owner.

@@ -16,7 +16,7 @@ use crate::search::Search;
 use crate::search::outcome::Finding;
 
 impl<const W: usize> Search<'_, W> {
-    /// Returns the discoveries of all processes.
+    /// Returns the violations, reached properties and panics that any process found, each with its path.
     pub fn witness(
         &mut self,
         member: &mut Member<W>,

@@ -30,7 +30,7 @@ impl Arrivals {
         Arrivals { count: AtomicU32::new(0), messages: Chunks::new() }
     }
 
-    /// Adds a message that was never sent before, and returns its ordinal.
+    /// Adds a message that was never sent before, and returns its position in the list (its ordinal).
     pub fn add(&self, message: u32) -> u32 {
         let ordinal = self.count.fetch_add(1, Ordering::Relaxed);
         self.messages.make(ordinal).store(message, Ordering::Release);
@@ -100,7 +100,8 @@ impl Tables {
         word.is_some_and(|word| word >> (ordinal % u32::BITS) & 1 == 1)
     }
 
-    /// Adds the messages of a bundle to a bit mask for [`Machine::is_redundant`].
+    /// Sets a bit in `words` for each message of `bundle`, a group of messages to one actor. The result is a mask for
+    /// [`Machine::is_redundant`].
     pub fn mask(&self, words: &mut Vec<u32>, bundle: u32) {
         for &at in self.bundles.get(bundle) {
             self.pack(words, at);
@@ -138,7 +139,7 @@ impl Machine<'_> {
         self.cells.intern_at(key, make).0
     }
 
-    /// Returns the number of the cell that cell `number` becomes when a bundle of messages is sent to its actor.
+    /// Adds the messages of `bundle` to the inbox of cell `number`, and returns the id of the resulting cell.
     pub fn add(&self, number: u32, bundle: u32) -> u32 {
         let cell = self.cells.get(number);
         let useful = self.bundles.get(bundle).iter().copied().filter(|&at| !self.is_dead(cell.local, at));
@@ -172,8 +173,8 @@ impl Machine<'_> {
         })
     }
 
-    /// Returns the actor's own cell after `event`: without the message that was consumed and without messages that
-    /// are now dead, but with the messages that the actor sent to itself.
+    /// Returns the actor's cell (state and inbox) after `event`: without the consumed message and those that it will
+    /// ignore forever, but with the messages that it sent to itself.
     pub fn next_cell(&self, number: u32, cell: &Cell, event: Event, local: u32, to_self: &[u32]) -> u32 {
         let taken = match event {
             Event::Deliver(at) if self.network != NetworkKind::Set => Some(at),
@@ -207,8 +208,8 @@ impl Machine<'_> {
         self.cell(local, &self.without_dead(local, messages()))
     }
 
-    /// Returns the number of the cell with the actor state `local` and the messages of `cell`, except those that are
-    /// now dead. Only for duplicating networks.
+    /// Returns the id of the cell with the actor state `local` and the messages of `cell`, except those that the actor
+    /// will now ignore forever. Only for duplicating networks.
     fn cell_of_changed_actor(&self, cell: &Cell, local: u32) -> u32 {
         let actor = self.locals.get(local).actor;
         let mut key = self.locals.key(local);
@@ -229,7 +230,7 @@ impl Machine<'_> {
     }
 
     /// Returns whether sending the messages in `mask` to `cell` changes nothing, because each is already in its inbox
-    /// or dead to its actor.
+    /// or will be ignored forever by its actor.
     #[inline]
     pub fn is_redundant(&self, cell: &Cell, mask: &[u32]) -> bool {
         (0..).zip(mask).all(|(at, &word)| {
@@ -238,8 +239,8 @@ impl Machine<'_> {
         })
     }
 
-    /// Returns word `at` of the bit set of messages that are dead to this actor state. Only the bits in `wanted` are
-    /// reliable.
+    /// Returns word `at` of the bit set of messages that an actor in state `local` ignores forever. Only the bits in
+    /// `wanted` are reliable.
     fn dead(&self, local: u32, at: u32, wanted: u32) -> u32 {
         if !self.removes_dead {
             return 0;
@@ -260,7 +261,7 @@ impl Machine<'_> {
         self.removes_dead && self.code.is_dead(local, envelope)
     }
 
-    /// Returns `messages` without those that are dead to this actor state.
+    /// Returns `messages` without those that an actor in state `local` ignores, now and forever.
     pub fn without_dead(&self, local: u32, mut messages: Vec<u32>) -> Vec<u32> {
         messages.retain(|&envelope| !self.is_dead(local, envelope));
         messages

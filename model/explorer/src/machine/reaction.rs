@@ -11,16 +11,16 @@ use crate::local::Event;
 
 /// The result of an event at an actor state.
 pub(crate) struct Reaction {
-    /// Number of the effect on the global state. 0 means no effect.
+    /// Id of the step's `Effect`: its change to the global state, such as history and budgets. 0 means no change.
     pub effect: u32,
-    /// Findings in the step, in the new actor state, and in the messages sent, as a bit set of properties.
+    /// Bit set of the properties that the step, the new actor state or the sent messages violate or reach.
     pub findings: u32,
     pub kind: u8,
     pub cause: Option<u8>,
     pub is_crash: bool,
     /// True if the actor's own state changes, and not only messages.
     pub changes_actor: bool,
-    /// Messages sent to other actors: index of the receiver, and number of the bundle.
+    /// Messages sent to other actors: index of the receiver, and id of the list of messages (bundle) that it gets.
     pub sends: Box<[(u32, u32)]>,
     pub event: Event,
     pub result: ReactionResult,
@@ -38,7 +38,7 @@ pub(crate) enum ReactionResult {
 }
 
 impl Machine<'_> {
-    /// Returns the number of the reaction to a message in this actor state.
+    /// Returns the id of the `Reaction` of an actor in state `local` to the message `envelope`.
     pub fn on_arrival(&self, local: u32, envelope: u32) -> u32 {
         let (lanes, ordinal) = (&self.locals.get(local).on_arrival, self.envelopes.get(envelope).ordinal);
         lanes.get(ordinal).unwrap_or_else(|| {

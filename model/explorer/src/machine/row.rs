@@ -1,4 +1,5 @@
-//! Rows: the steps that a cell can take. A row is computed once, and read for every state that contains the cell.
+//! Rows: the steps that an actor can take from a cell (its state and its incoming messages). A row is computed once,
+//! and read for every state that contains the cell.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
@@ -9,11 +10,11 @@ use crate::global::Effect;
 use crate::hash::{Domain, content_hash};
 use crate::inbox::NetworkKind;
 
-/// All steps of a cell.
+/// All steps that one actor can take from a `Cell`: its state and its incoming messages.
 pub(crate) struct Row {
     /// Steps that lead to another state. Those that only send messages come last.
     pub steps: Box<[Step]>,
-    /// Number of the [`Summary`].
+    /// Id of the [`Summary`], which counts the actions of this row for the statistics.
     pub summary: u32,
     /// True if the summary must be evaluated for each state, because it depends on the global state or contains a
     /// panic. All other summaries are only multiplied by the number of visits.
@@ -34,12 +35,12 @@ pub(crate) struct SendOnly {
     pub mask: Box<[u32]>,
 }
 
-/// One step of a cell.
+/// A step that one actor can take from a `Cell`: its state and its incoming messages.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Step {
     /// Change of the state's fingerprint, caused by the change of this cell.
     pub delta: u64,
-    /// Next cell of the actor.
+    /// Id of the actor's cell (state and inbox) after the step.
     pub cell: u32,
     /// Number of the [`Reaction`]. The upper bits are flags.
     reaction: u32,
@@ -47,8 +48,8 @@ pub(crate) struct Step {
 
 impl Step {
     const FLAGS_AT: u32 = 28;
-    /// Flag of a step that does more than change its own cell: it sends messages, has an effect or a finding, or is a
-    /// crash.
+    /// Flag of a step that does more than change its actor's state and inbox: it sends messages, changes the global
+    /// state, violates or reaches a property, or is a crash.
     const HAS_MORE: u32 = 1 << Step::FLAGS_AT;
     /// Flag of a step that changes the actor's own state, and not only messages.
     const CHANGES_ACTOR: u32 = 2 << Step::FLAGS_AT;
@@ -62,7 +63,7 @@ impl Step {
         Step { delta, cell, reaction: number | more | changes }
     }
 
-    /// Returns the number of the reaction.
+    /// Returns the id of the step's `Reaction`, without the flags.
     pub fn reaction(self) -> u32 {
         self.reaction & (Step::HAS_MORE - 1)
     }
@@ -76,7 +77,8 @@ impl Step {
     }
 }
 
-/// Counts of the actions in a cell, added for every state that contains the cell. Many rows share one summary.
+/// Counts of the actions that are possible in a cell (an actor's state and inbox). They are added to the statistics for
+/// every state that contains the cell. Many cells share one summary.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Summary {
     /// Kind and number of the steps without an effect on the global state. They are enabled in every state that
@@ -84,19 +86,19 @@ pub(crate) struct Summary {
     pub unconditional: Vec<(u8, u32)>,
     /// Number of unconditional steps that change nothing. They are not in the row.
     pub self_loops: u32,
-    /// Actions that stateright lists, but does not count as steps: kind, cause, and number.
+    /// Actions that the actor ignores, and that are therefore not steps: kind, budget (cause), and count.
     pub no_ops: Vec<(u8, Option<u8>, u32)>,
-    /// Numbers of reactions in which the actor's code panics, one for each cause.
+    /// Ids of reactions in which the actor's code panics: at most one for each budget (cause).
     pub panics: Vec<u32>,
 }
 
 impl<'m> Machine<'m> {
-    /// Returns the row of a cell.
+    /// Returns all steps that an actor can take from `cell`: its state and its incoming messages.
     pub fn row(self, cell: u32) -> &'m Row {
         self.row_of(cell, self.tables.cells.get(cell))
     }
 
-    /// Returns the row of a cell that was already looked up.
+    /// Returns all steps from `cell`, like `row`, for a caller that already has the cell and its id `number`.
     #[inline]
     pub fn row_of(self, number: u32, cell: &'m Cell) -> &'m Row {
         cell.row.get_or_init(|| self.make_row(number, cell))
@@ -150,7 +152,7 @@ impl<'m> Machine<'m> {
         self.send_only.intern(content_hash(Domain::Summary, &send_only), || send_only).0
     }
 
-    /// Returns the step for a reaction in this cell, or `None` if it leads nowhere. Updates the summary.
+    /// Returns the step for reaction `at` in `cell`, or `None` if it changes nothing or panics. Updates `summary`.
     fn step(&self, number: u32, cell: &Cell, at: u32, summary: &mut Summary) -> Option<Step> {
         let reaction = self.reaction(at);
         let next = match &reaction.result {
@@ -186,7 +188,7 @@ impl<'m> Machine<'m> {
         panics.iter().copied().find(|at| self.code.affords(global, self.reaction(*at).cause))
     }
 
-    /// Returns the undeliverable messages that can be lost next, each with its effect and its kind.
+    /// Returns the messages to nonexistent actors that can be lost next: message id, effect id, and kind of action.
     pub fn losses(&self, global: u32) -> Vec<(u32, u32, u8)> {
         if !self.lossy {
             return Vec::new();

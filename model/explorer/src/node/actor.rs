@@ -117,10 +117,10 @@ pub(super) fn renamed_event<N: Node>(event: &EventOf<N>, by: &Permutation) -> Ev
     }
 }
 
-/// One element of a [`Past`].
+/// One element of a node's history ([`Past`]): an event, or a renaming of all nodes.
 enum Step<N: Node> {
     Event(EventOf<N>),
-    /// All nodes got new names, also in the events before.
+    /// A renaming of all nodes, for symmetry reduction. It also applies to all earlier events.
     Renaming(Permutation),
 }
 
@@ -138,7 +138,7 @@ impl<N: Node> Past<N> {
         Past(Some(Arc::new((self.clone(), step))))
     }
 
-    /// Returns the events, the first one first.
+    /// Returns the events, oldest first.
     fn events(&self) -> Vec<EventOf<N>> {
         let (mut events, mut names, mut rest) = (Vec::new(), None::<Permutation>, self);
         while let Some(link) = &rest.0 {
@@ -157,7 +157,7 @@ impl<N: Node> Past<N> {
 
 /// State of a node, as the explorer stores it.
 pub struct NodeState<N: Node> {
-    /// The node's view.
+    /// The part of the node's state that affects its future behaviour, from `Node::view`.
     pub view: N::View,
     /// Hash of the view's text.
     key: u128,
@@ -165,7 +165,7 @@ pub struct NodeState<N: Node> {
     inputs: Vec<InputOf<N>>,
     /// The view as the properties of Raft read it, if they are checked.
     pub(super) raft: Option<RaftState>,
-    /// Terms that the node led and entries that it committed, for these properties.
+    /// Terms that the node led and entries that it committed, to check the safety properties of Raft.
     pub(super) record: Record,
     /// Events that led to this state. `==` ignores them, so that nodes with equal views are equal.
     past: Past<N>,
@@ -257,12 +257,12 @@ impl<N: Node> Replay<N> {
         (node, sent)
     }
 
-    /// Starts a node, and repeats these events.
+    /// Rebuilds the state of node `id`: starts a new node, and replays `events` on it.
     pub(super) fn recreate(&self, id: u64, events: &[EventOf<N>]) -> N {
         events.iter().fold(self.start(id).0, |node, event| happen(node, event).0)
     }
 
-    /// Returns the index of the limit that counts for an input.
+    /// Returns the index in `limits` of the first limit that applies to `input`, if any.
     pub(super) fn limit_of(&self, input: &InputOf<N>) -> Option<usize> {
         self.limits.iter().position(|(_, applies)| applies(&input.value))
     }
@@ -302,7 +302,7 @@ impl<N: Node> Replay<N> {
         let (node, sent) = happen(before, &event);
         let next = self.state(&node, &state.record, state.past.then(Step::Event(event.clone())));
         send(sent, out);
-        // Possible inputs are timers that are set. The one that fired is no longer set.
+        // Each possible input is modelled as a stateright timer. The timer that just fired is no longer set.
         for gone in state.inputs.iter().filter(|input| !next.inputs.contains(input)) {
             let gone = Event::Input(gone.clone());
             if gone != event {

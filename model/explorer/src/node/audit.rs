@@ -20,7 +20,7 @@ use crate::trace;
 
 /// Number of random executions before each exploration.
 pub(super) const EXECUTIONS: u64 = 500;
-/// Number of pairs of nodes with equal views for each one that is compared.
+/// Sampling rate: the audit compares about one in this many pairs of nodes with equal views.
 const SAMPLE_EVERY: usize = 4;
 /// Numbers of times that an input without a visible effect is repeated.
 const REPETITIONS: [usize; 8] = [1, 1, 2, 3, 5, 10, 30, 200];
@@ -86,7 +86,8 @@ impl<N: Node> Nodes<N> {
         self.compare(life.id, [past, &[past, &repeated].concat()], future)
     }
 
-    /// Returns an error if nodes with these pasts have equal views, and then behave differently.
+    /// Returns an error if the two event lists in `pasts` give node `id` equal views, but different reactions to the
+    /// events in `future`.
     fn compare(&self, id: u64, pasts: [&[EventOf<N>]; 2], future: &[EventOf<N>]) -> Result<(), Error> {
         if self.differ(id, pasts, future) {
             Err(self.explain(id, pasts.map(<[_]>::to_vec), future))
@@ -95,7 +96,7 @@ impl<N: Node> Nodes<N> {
         }
     }
 
-    /// Returns the outcomes of `future` at a node with this past. There are fewer outcomes than events if it panics.
+    /// Replays `past` on a new node, and returns the outcome of each event in `future`. A panic ends the list early.
     fn outcomes(&self, id: u64, past: &[EventOf<N>], future: &[EventOf<N>]) -> Vec<Outcome<N>> {
         let mut outcomes = Vec::new();
         let run = || {
@@ -117,7 +118,7 @@ impl<N: Node> Nodes<N> {
         outcomes
     }
 
-    /// Returns whether nodes with these pasts have equal views, and then behave differently.
+    /// Returns whether the two event lists in `pasts` give node `id` equal views, but different reactions to `future`.
     fn differ(&self, id: u64, pasts: [&[EventOf<N>]; 2], future: &[EventOf<N>]) -> bool {
         let [one, other] = pasts.map(|past| self.outcomes(id, past, future));
         let view = |outcomes: &[Outcome<N>]| outcomes.first().map(|(view, ..)| view.clone());

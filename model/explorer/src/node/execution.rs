@@ -54,7 +54,7 @@ struct Execution<'a, N: Node> {
     cluster: &'a Nodes<N>,
     idle: &'a mut Idle<N>,
     network: NetworkKind,
-    /// `None` for a node that panicked.
+    /// All nodes of the cluster. `None` for a node that panicked.
     nodes: Vec<Option<N>>,
     lives: Vec<Life<N>>,
     flights: Vec<Flight<MessageOf<N>>>,
@@ -152,7 +152,7 @@ impl<N: Node> Execution<'_, N> {
         }
         let Ok((node, outcome)) = result else { return Ok(false) };
         match (&event, self.cluster.budget_of(&event)) {
-            // As in the exploration, an input without an effect does not count.
+            // As in the exploration, an input without an effect does not count towards its limit.
             (Event::Input(input), _) if is_ignored => {
                 self.idle.entry((id, key)).or_default().insert(input.clone());
             }

@@ -110,7 +110,7 @@ impl RaftState {
 }
 
 impl Progress {
-    /// Creates a progress.
+    /// Creates the progress of a follower from its matchIndex and nextIndex.
     pub fn new(matched: u64, next: u64) -> Progress {
         Progress { matched, next }
     }
@@ -129,7 +129,7 @@ impl Entry {
 }
 
 impl Record {
-    /// Returns the record after a step that led to the state `raft`.
+    /// Returns this record of led terms and committed entries, updated with the node's new state `raft`.
     pub fn after(&self, raft: &RaftState) -> Record {
         let mut record = self.clone();
         if raft.role == Role::Leader && !record.led.contains(&raft.term) {
@@ -160,7 +160,7 @@ impl Record {
     }
 }
 
-/// A node's state and record.
+/// A node's Raft state, and its record of the terms that it led and the entries that it committed.
 type Seen<'a> = (&'a RaftState, &'a Record);
 
 fn election_safety((_, a): Seen, (_, b): Seen) -> bool {

@@ -8,7 +8,7 @@ use super::actor::{happen, number};
 use super::{Event, Node, Nodes};
 use crate::report::Discovery;
 
-/// Helper function of a test.
+/// Source code of the helper function `message`, which is copied into generated tests.
 const MESSAGE: &str = "
 /// Returns one of the messages that were sent to node `to`, or `None` if there are fewer.
 fn message<M: Clone>(sent: &[(u64, M)], to: u64, position: usize) -> Option<M> {
@@ -16,7 +16,7 @@ fn message<M: Clone>(sent: &[(u64, M)], to: u64, position: usize) -> Option<M> {
 }
 ";
 
-/// Helper function of a test that compares views.
+/// Source code of the helper function `values`, which is copied into generated tests that compare views.
 const VALUES: &str = "
 /// Returns the text of a view without the names of fields, which may change.
 fn values(view: &str) -> String {

@@ -108,7 +108,7 @@ impl<const W: usize> Search<'_, W> {
     fn read(&mut self, path: &Path) -> io::Result<Vec<Range<u32>>> {
         let mut from = Reader::open(path)?;
         if from.text()? != FORMAT {
-            return Err(io::Error::other("not a checkpoint of this version"));
+            return Err(io::Error::other("not a checkpoint, or written by another version"));
         }
         if from.u128()? != self.machine.code.identity() {
             return Err(io::Error::other(

@@ -12,11 +12,11 @@ use crate::worker::Worker;
 
 /// Initial number of slots in the table of known states. Many threads need more: see [`min_slots`].
 const INITIAL_SLOTS: usize = 1 << 15;
-/// Maximum number of words that a thread inserts between two checks of the table's load.
+/// Maximum number of entries that a thread inserts between two checks of how full the table is.
 const THREAD_MARGIN: usize = 1024;
 
 impl<const W: usize> Search<'_, W> {
-    /// Returns the number of words in the table of known states.
+    /// Returns the number of used slots in the table of known states.
     pub fn word_count(&self) -> u64 {
         word_count(self.claimed.load(Ordering::Relaxed), self.other_words.load(Ordering::Relaxed))
     }

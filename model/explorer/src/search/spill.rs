@@ -26,7 +26,7 @@ use crate::worker::{Level, Worker};
 
 /// Buffer size for reading and writing a file, in bytes.
 const BUFFER: usize = 1 << 18;
-/// Number of runs that are merged into one.
+/// Number of sorted fingerprint files (runs) at which they are merged into one.
 const RUNS_MAX: usize = 16;
 
 /// The files of one exploration.
@@ -57,17 +57,17 @@ impl Files {
         }
     }
 
-    /// Returns whether new states must be deferred, because runs exist.
+    /// Returns whether fingerprints are on disk. If so, a state that is not in memory may still be known.
     pub fn defers(&self) -> bool {
         !self.runs.is_empty()
     }
 
-    /// Returns the path of the file with parents and steps.
+    /// Returns the path of the file that stores each state's parent, and the step from there.
     pub fn links(&self) -> PathBuf {
         self.directory.join("links")
     }
 
-    /// Writes words as a new run. They must be sorted by [`table_key`].
+    /// Writes fingerprints to a new file (a run). They must be sorted by [`table_key`].
     fn write_run(&mut self, words: impl Iterator<Item = u64>) -> io::Result<()> {
         self.counts.runs += 1;
         let path = self.directory.join(format!("run-{:06}", self.counts.runs));
@@ -78,7 +78,7 @@ impl Files {
         if self.runs.len() == RUNS_MAX { self.merge() } else { Ok(()) }
     }
 
-    /// Merges all runs into one, to limit the number of files to read.
+    /// Merges all sorted fingerprint files (runs) into one, to limit the number of files to read.
     fn merge(&mut self) -> io::Result<()> {
         let mut runs = self.runs.iter().map(Run::open).collect::<io::Result<Vec<_>>>()?;
         let path = self.directory.join(format!("merged-{:06}", self.counts.runs));
@@ -127,7 +127,7 @@ struct Run {
     words: u64,
 }
 
-/// A run that is being read.
+/// Reader of a sorted file of fingerprints.
 struct RunReader {
     from: BufReader<File>,
     next: Option<u64>,
@@ -194,7 +194,7 @@ impl<const W: usize> Search<'_, W> {
     /// Writes the table to disk, and continues with an empty one.
     pub fn spill_table(&mut self) -> Result<(), Error> {
         self.resolve()?;
-        // From now on, new states are deferred. Those found before were already checked.
+        // From now on, a state only counts as new after a comparison with the disk. Earlier ones need none.
         let assigned = self.assigned_in_level();
         self.resolved_to = self.records.numbers();
         let Some(files) = &mut self.files else { return Ok(()) };
@@ -203,14 +203,15 @@ impl<const W: usize> Search<'_, W> {
         written.map_err(|error| self.spill_error(&error))?;
         self.peak_bytes = self.peak_bytes.max(self.bytes());
         self.visited.clear(self.slots_that_fit());
-        // The table contains no words of known states any more.
+        // The table is empty now: set `other_words` so that its sum with `claimed`, the used slots, is 0.
         self.other_words.store(0u64.wrapping_sub(self.claimed.load(Ordering::Relaxed)), Ordering::Relaxed);
         let is_too_much = self.settings.max_memory.is_some_and(|max| self.bytes() >= max);
         self.limit = self.limit.or(is_too_much.then_some(Limit::Memory));
         Ok(())
     }
 
-    /// Compares deferred states with the runs. Those that are new are counted, checked, and added to the next level.
+    /// Looks up on disk the states that were not found in memory. Those that are new are counted, checked, and added to
+    /// the next level.
     pub fn resolve(&mut self) -> Result<(), Error> {
         if !self.files.as_ref().is_some_and(Files::defers) {
             return Ok(());
@@ -239,7 +240,7 @@ impl<const W: usize> Search<'_, W> {
         Ok(())
     }
 
-    /// Counts and checks deferred states that turned out to be new.
+    /// Counts and checks states that are new: they were found neither in memory nor on disk.
     fn add_new_states(&mut self, new: &[u32]) {
         let (pause, is_full) = (AtomicBool::new(false), AtomicBool::new(false));
         let mut workers = std::mem::take(&mut self.workers);
@@ -257,7 +258,7 @@ impl<const W: usize> Search<'_, W> {
         self.other_words.fetch_sub(count, Ordering::Relaxed);
     }
 
-    /// Returns the memory needed to compare deferred states with the runs, in bytes.
+    /// Returns the memory that `resolve` needs to look up possibly new states on disk, in bytes.
     pub fn bytes_to_resolve(&self) -> usize {
         let numbers = self.records.numbers().saturating_sub(self.resolved_to) as usize;
         let is_needed = self.files.as_ref().is_some_and(Files::defers);

@@ -16,7 +16,7 @@ use crate::system::{Msg, System};
 /// Builder of whole states. It keeps the last state, to change only the differences.
 pub(crate) struct StateBuilder<'m, S: System> {
     model: &'m TypedModel<'m, S>,
-    /// Cells and global part of `built`.
+    /// The state `built` as ids: each actor's cell (its state and inbox), then the global part.
     numbers: Vec<u32>,
     built: Option<ActorModelState<S::Actor, S::History>>,
 }

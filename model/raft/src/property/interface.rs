@@ -26,7 +26,8 @@ pub struct CoreStep<'a> {
     pub effects: &'a Effects,
 }
 
-/// Returns the first property of the interface that this step violates, considering only `focus` if given.
+/// Returns the first property of the contract between core and host that this step violates, considering only `focus`
+/// if given.
 pub(crate) fn broken_interface(focus: Option<&'static Property>, step: &CoreStep) -> Option<StepViolation> {
     PROPERTIES.iter().find_map(|property| {
         let Check::Core(judge) = property.check else { return None };
@@ -45,14 +46,14 @@ pub(crate) fn unanswered(raft: &Raft) -> Vec<ReadId> {
 }
 
 /// Checks that every running timer was started: a host starts no timer by itself, and one that has fired stops. Also
-/// checks that a follower waits for its leader only if it has a reason.
+/// checks that a follower tracks contact with its leader only if pre-vote, disregard-votes or a lease needs that.
 pub fn timers_are_started(step: &CoreStep) -> Verdict {
     let features = step.raft.config().features();
     let waits = features.pre_vote || features.disregard_votes || features.lease().is_some();
     if let Role::Follower { leader, in_contact: true } = step.raft.role()
         && !(waits && leader.is_some() || step.raft.promise() > Span(0))
     {
-        return Err(format!("{} waits for a leader without a reason", step.raft));
+        return Err(format!("{} runs its leader-contact timer, but no feature or lease needs it", step.raft));
     }
     let still_runs = |timer: &Timer| {
         step.before.is_some_and(|before| before.timers().contains(timer))
@@ -152,30 +153,33 @@ fn replies_to_requests(step: &CoreStep) -> Verdict {
     }
 }
 
-/// Checks the promises behind leases. A follower waits for as long as its reply promises, and stores that time. A leader
-/// does not rely on promises that were made under another configuration, or before a leadership transfer.
+/// Checks the promises behind leases. A follower refuses to vote for as long as its reply promises, and stores that
+/// time. A leader does not rely on promises that were made under another configuration, or before a leadership
+/// transfer.
 fn keeps_promises(step: &CoreStep) -> Verdict {
     let (raft, Some(before)) = (step.raft, step.before) else { return Ok(()) };
     let waits = step.effects.restart.contains(&Timer::LeaderContact);
     for (_, reply) in released(step.effects) {
         let Body::AppendReply { promise, .. } = reply.body else { continue };
         if promise > Span(0) && (!waits || raft.promise() < promise) {
-            return Err(format!("{raft} sends {reply}, but will not wait that long"));
+            return Err(format!(
+                "{raft} sends {reply}, but will not withhold its vote for the promised time"
+            ));
         }
     }
     let own = raft.config().lease().map_or(Span(0), |lease| lease.promise);
     let was_waiting = before.timers().contains(&Timer::LeaderContact);
     if was_waiting && waits && raft.promise() > own {
-        return Err(format!("{raft} renews a promise from before its restart, which then never ends"));
+        return Err(format!("{raft} renews a lease promise from before its restart instead of ending it"));
     }
     let (Some(was), Some(is)) = (before.reads(), raft.reads()) else { return Ok(()) };
     if was.lease == LeaseState::GivenUp && is.lease != LeaseState::GivenUp {
-        return Err(format!("{raft} had given up its lease for a transfer, and can take a new one"));
+        return Err(format!("{raft} had given up its lease for a transfer, but may renew it in this term"));
     }
-    // A round that was open can end in this step, with a majority of the new voters.
+    // A change of voters ends the lease, unless a pending heartbeat round earns a new one from the new voters.
     let has_new_voters = before.membership().voters() != raft.membership().voters();
     if has_new_voters && was.open.is_none() && matches!(is.lease, LeaseState::Until(_)) {
-        return Err(format!("{raft} keeps a lease that the voters of {} promised", before.membership()));
+        return Err(format!("{raft} keeps a lease from its outdated configuration {}", before.membership()));
     }
     Ok(())
 }
@@ -207,7 +211,7 @@ fn replies_truly(step: &CoreStep) -> Verdict {
     let log = step.raft.log();
     let known: Vec<LogId> =
         [LogId::ZERO, log.base()].into_iter().chain(log.entries().iter().map(|entry| entry.id)).collect();
-    // Every leader has the same compacted entries.
+    // Compacted entries count as matching: they are committed, so every leader has the same ones.
     let has = |id: &LogId| id.index < log.base().index || known.contains(id);
     let prev = sent.last().copied().unwrap_or_default();
     let may_match = |id: &&LogId| id.index <= prev.index && id.term <= prev.term;
@@ -224,7 +228,7 @@ fn replies_truly(step: &CoreStep) -> Verdict {
             _ => true,
         };
         if !is_true {
-            return Err(format!("{} answers {message} with {reply}", step.raft));
+            return Err(format!("{} answers {message} with the incorrect {reply}", step.raft));
         }
     }
     Ok(())
@@ -247,7 +251,7 @@ fn ignores_impossible(raft: &Raft) -> Verdict {
     Ok(())
 }
 
-/// Returns messages that no correct leader of this server's term can send. Each has one fault.
+/// Returns messages that no correct leader of this server's term can send. Each is invalid in one way.
 fn impossible(raft: &Raft) -> Vec<Body> {
     let (term, last, base) = (raft.term(), raft.log().last(), raft.log().base().index);
     let (later, end) = (Term(term.0 + 1), last.index.next());
@@ -309,7 +313,7 @@ pub fn requests_are_answered(step: &CoreStep) -> Verdict {
 fn compacts_only_committed(raft: &Raft) -> Verdict {
     let wrong =
         [raft.log().base().index, raft.commit().next()].into_iter().find(|index| raft.can_compact(*index));
-    wrong.map_or(Ok(()), |index| Err(format!("{raft} would compact its log up to index {index}")))
+    wrong.map_or(Ok(()), |index| Err(format!("{raft} wrongly allows compaction up to index {index}")))
 }
 
 fn answers_truly(step: &CoreStep) -> Verdict {
@@ -327,7 +331,7 @@ fn answers_truly(step: &CoreStep) -> Verdict {
             Role::PreCandidate { .. } | Role::Candidate { .. } => leader.is_none(),
         },
         (_, Some(Answer::Transferring { to })) => {
-            // A leader may step down as soon as it has told its successor.
+            // A leader may step down as soon as it has sent TimeoutNow to its successor.
             let has_told = released(step.effects).iter().any(|(_, sent)| sent.body == Body::TimeoutNow);
             (has_told || raft.timers().contains(&Timer::Transfer)) && is_other_voter(raft, to)
         }
@@ -345,7 +349,7 @@ fn answers_truly(step: &CoreStep) -> Verdict {
         | (Input::Compact { .. }, Some(Answer::NotCompacted { .. })) => true,
         _ => false,
     };
-    if is_true { Ok(()) } else { Err(format!("{raft} answers {input:?} with {answer:?}")) }
+    if is_true { Ok(()) } else { Err(format!("{raft} wrongly answers {input:?} with {answer:?}")) }
 }
 
 fn is_other_voter(raft: &Raft, id: NodeId) -> bool {
@@ -393,7 +397,7 @@ fn is_true_refusal(raft: &Raft, refusal: Refusal) -> bool {
             lags && standing(learner) == Standing::Learner
         }
         Refusal::LastVoter(id) => voters.len() == 1 && voters.contains(id),
-        // `is_next` compares configurations that are requested as a whole.
+        // Not checked here: these refuse a request for a whole configuration, which `is_next` tests.
         Refusal::NoVoters | Refusal::NoChange | Refusal::TooFar { .. } => true,
     }
 }
@@ -420,12 +424,12 @@ fn keeps_reads(step: &CoreStep) -> Verdict {
 pub fn disk_is_up_to_date(server: Observed) -> Verdict {
     let Observed { raft, disk, after, .. } = server;
     if raft.is_leader() && disk.term < raft.term() {
-        return Err(format!("{raft} leads, but its disk is in term {}", disk.term));
+        return Err(format!("{raft} leads before its term is durable: its disk has term {}", disk.term));
     }
     let memory = (raft.term(), raft.voted_for(), raft.log().base(), raft.log().after(after, usize::MAX));
     let durable = (disk.term, disk.voted_for, disk.log.base(), disk.log.after(after, usize::MAX));
     if !server.is_synced || memory == durable && raft.snapshot() == disk.snapshot.as_ref() {
         return Ok(());
     }
-    Err(format!("{raft} has nothing left to write, but its disk has {disk:?}"))
+    Err(format!("{raft} has no writes left, but its term, vote, log or snapshot differs on disk: {disk:?}"))
 }

@@ -37,7 +37,7 @@ use super::membership::Electable;
 use super::{Check, Property, Verdict, unanswered};
 use crate::server::Server;
 
-/// A schedule without randomness, and the condition that must hold after it.
+/// A deterministic liveness test: phases with fixed faults to run the cluster through, and a goal to reach.
 #[derive(Debug)]
 pub struct Schedule {
     /// Phases, in order.
@@ -56,8 +56,8 @@ pub struct Phase {
     pub is_stalled: fn(NodeId) -> bool,
     /// Whether a client keeps proposing commands to every leader.
     pub proposes: bool,
-    /// Returns the input that every leader gets at the start of the phase. Its messages obey this phase. `None` for no
-    /// input.
+    /// Returns the input that every leader gets at the start of the phase. The messages that it causes are subject to
+    /// the cut links of this phase. `None` for no input.
     pub request: Option<fn(&Raft) -> Input>,
     /// Duration in ticks. 0 ends the phase when the messages that its request causes are delivered or lost.
     pub ticks: u64,
@@ -304,8 +304,8 @@ fn duration(raft: &Raft, timer: Timer) -> u64 {
     match timer {
         Timer::Heartbeat | Timer::Retry => HEARTBEAT,
         Timer::LeaderContact | Timer::Quorum | Timer::Transfer => ELECTION,
-        // For up to seven servers, the products differ modulo 7, and their order changes from term to term. In one
-        // term of seven all are 0, which costs one failed election.
+        // Stands in for a random timeout. For up to seven servers, the products differ modulo 7, and their order
+        // changes from term to term. In one term of seven all are 0, which costs one failed election.
         Timer::Election => ELECTION + 2 * (1 + raft.id().0 * (raft.term().0 + 1) % ELECTION_TIMEOUTS),
     }
 }
@@ -316,7 +316,7 @@ const PHASE: u64 = 120;
 /// A phase without faults.
 const NO_FAULTS: Phase =
     Phase { is_cut: |_, _| false, is_stalled: |_| false, proposes: false, request: None, ticks: PHASE };
-/// A moment in which every message is lost.
+/// A phase of zero ticks in which every message is lost.
 const ALL_LOST: Phase = Phase { is_cut: |_, _| true, ticks: 0, ..NO_FAULTS };
 
 /// All liveness properties. A search checks only those that [`Setup::liveness`](crate::Setup::liveness) lists.
@@ -491,7 +491,7 @@ fn successor(leader: &Raft) -> NodeId {
     leader.membership().voters().iter().find(|id| *id != leader.id()).unwrap_or(leader.id())
 }
 
-/// Checks that the successor of the leader at the end of the first phase leads at the end of the last one.
+/// Checks that a leadership transfer succeeded: the `successor` of the first phase's leader leads after the last phase.
 fn successor_leads(ends: &[Vec<Raft>]) -> Verdict {
     let leader_at_end = |servers: Option<&Vec<Raft>>| servers.and_then(|servers| leader(servers).cloned());
     let Some(was) = leader_at_end(ends.first()) else {
@@ -510,7 +510,7 @@ fn has_given_up_lease(ends: &[Vec<Raft>]) -> bool {
     leader.and_then(Raft::reads).is_some_and(|reads| reads.lease == LeaseState::GivenUp)
 }
 
-/// Checks that the leader has answered all reads. That it forgets none is another property.
+/// Checks that the leader has answered all reads. The property `requests are answered` checks that it drops none.
 fn no_read_is_open(ends: &[Vec<Raft>]) -> Verdict {
     let Some(leader) = ends.last().and_then(|servers| leader(servers)) else {
         return Err("no server leads".into());

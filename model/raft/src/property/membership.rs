@@ -140,7 +140,7 @@ pub fn latest_is_in_use(server: Observed) -> Verdict {
     }
     let Role::Leader { peers, .. } = raft.role() else { return Ok(()) };
     let others: BTreeSet<_> = latest.servers().filter(|id| *id != raft.id()).collect();
-    if peers.keys().copied().eq(others) { Ok(()) } else { Err(format!("{raft} leads {latest}")) }
+    if peers.keys().copied().eq(others) { Ok(()) } else { Err(format!("{raft} has wrong peers in {latest}")) }
 }
 
 /// Returns whether the server is a voter of its latest configuration, or was one before a change that it does not

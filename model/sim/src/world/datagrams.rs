@@ -34,8 +34,8 @@ impl World {
         }
     }
 
-    /// Lets a message on its way between two servers arrive now: the `place`-th that was sent, from 0. Returns whether
-    /// there was one.
+    /// Delivers one of the messages in flight from `from` to `to` now. `place` selects it: 0 is the oldest. Returns
+    /// whether there was one.
     pub fn deliver_early(&mut self, from: NodeId, to: NodeId, place: usize) -> bool {
         let next = self.take_message(from, to, place);
         let is_there = next.is_some();
@@ -45,8 +45,8 @@ impl World {
         is_there
     }
 
-    /// Loses a message on its way between two servers: the `place`-th that was sent, from 0. Returns whether there was
-    /// one.
+    /// Drops one of the messages in flight from `from` to `to`. `place` selects it: 0 is the oldest. Returns whether
+    /// there was one.
     pub fn lose(&mut self, from: NodeId, to: NodeId, place: usize) -> bool {
         self.take_message(from, to, place).is_some()
     }

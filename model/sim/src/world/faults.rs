@@ -94,7 +94,7 @@ impl World {
         }
     }
 
-    /// Sets the rate of a server's clock, in parts per million. One million is correct.
+    /// Sets the rate of a server's clock, in parts per million. One million is normal speed.
     pub fn set_clock(&mut self, id: NodeId, rate_ppm: u64) {
         if let Some(server) = self.servers.get_mut(&id) {
             server.run_clock_at(rate_ppm, self.now);

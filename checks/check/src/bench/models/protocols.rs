@@ -1,4 +1,4 @@
-//! Two protocols that others measure, too.
+//! Paxos and stateright's Raft example: two models that other projects also use as benchmarks.
 
 use raftlab_explorer::complete::Complete;
 use raftlab_protocols::{paxos, raft};
@@ -44,8 +44,8 @@ fn paxos(name: &'static str, description: &'static str, clients: usize) -> Subje
     }
 }
 
-/// Returns stateright's Raft example, up to this depth, because it has no end. It is not measured with a depth-first
-/// search, which loses states if the depth is limited.
+/// Returns stateright's Raft example, limited to `steps` steps because its state space is infinite. It is not measured
+/// with a depth-first search, which misses states if the depth is limited.
 fn example(name: &'static str, description: &'static str, steps: u32) -> Subject {
     let model = || raft::raft(3, Network::new_unordered_nonduplicating([]));
     let by_stateright = move |engine| {

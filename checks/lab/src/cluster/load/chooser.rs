@@ -56,7 +56,7 @@ impl Chooser {
         let kind = self.mix.below(100);
         let action = if kind < CAS_PERCENT {
             let expected = self.seen.get(&key).cloned().flatten();
-            // One in eight deletes the key.
+            // One in eight compare-and-swaps deletes the key.
             let value = (self.mix.below(8) > 0).then(|| self.mix.next_value());
             Action::Cas { expected, value }
         } else if kind < CAS_PERCENT + DELETE_PERCENT {

@@ -40,7 +40,7 @@ use crate::scenario::{Injection, Proposal};
 /// Time in which a server notices that the others have stopped.
 const NOTICES_WITHIN: Duration = Duration::from_millis(300);
 
-/// The program, and what its servers have reported.
+/// The etcd executable, and what its servers have reported.
 #[derive(Debug)]
 pub struct Etcd {
     program: String,
@@ -67,11 +67,11 @@ pub struct Etcd {
 struct Syncs {
     p50_us: u64,
     p99_us: u64,
-    /// Upper bounds in microseconds, and the number of all fsyncs up to them.
+    /// Cumulative histogram: each upper bound in microseconds, with the number of fsyncs that took at most that long.
     buckets: Vec<(u64, f64)>,
 }
 
-/// Used part of `/debug/vars`.
+/// The fields of etcd's `/debug/vars` that the lab reads.
 #[derive(Deserialize)]
 struct Variables {
     #[serde(rename = "raft.status")]
@@ -113,7 +113,7 @@ struct EtcdMember {
 }
 
 impl Etcd {
-    /// Finds the program.
+    /// Finds the etcd executable that the flags choose.
     ///
     /// # Errors
     ///
@@ -183,7 +183,7 @@ impl System for Etcd {
             "initial-cluster": members.join(","),
             "initial-cluster-state": if server.is_founder { "new" } else { "existing" },
             "initial-cluster-token": processes.token,
-            // Without this file, it is on by default.
+            // The JSON gateway is on by default only if etcd starts without a configuration file.
             "enable-grpc-gateway": true,
             "logger": "zap",
             "log-outputs": ["stderr"],
@@ -224,7 +224,7 @@ impl System for Etcd {
     }
 
     fn is_orderly(status: ExitStatus) -> bool {
-        // It stops in order, and then sends the signal to itself again.
+        // After a clean shutdown, etcd sends SIGTERM to itself again, so that exit status is orderly too.
         status.success() || status.signal() == Some(Signal::TERM.as_raw())
     }
 
@@ -249,7 +249,7 @@ impl System for Etcd {
             "StatePreCandidate" => "pre-candidate",
             _ => "follower",
         };
-        // A follower shows only what is committed.
+        // A follower does not report its last index, so its commit index is used instead.
         let last = raft.progress.values().map(|own| own.matched).max().unwrap_or(0).max(raft.commit);
         let peers = raft.progress.iter().filter_map(|(id, own)| Some((*names.get(id)?, own.matched)));
         let peer = |(peer, matched): (NodeId, u64)| PeerStatus {
@@ -361,7 +361,7 @@ impl System for Etcd {
         let servers = processes.servers().clone();
         let others = servers.into_iter().filter(|(name, _)| *name != server);
         let others: Vec<_> = others.filter_map(|(_, other)| other.incarnation).collect();
-        // A leader that stops transfers its leadership, and would wait for servers that stop, too.
+        // Stop the leader last: it would try to transfer leadership, and wait for servers that are stopping.
         if is_ending && lock(&processes.leader).1 == Some(server) {
             for other in &others {
                 other.ended().await;
@@ -479,7 +479,7 @@ async fn change(
     let servers = processes.servers().clone();
     let peer = servers.get(&name).map(|server| url(server.peer));
     let list = match proposal {
-        // A new member has no id. An extra request would let a later change overtake this one.
+        // Skip the member list: adding needs no id, and the extra request would let a later change overtake this one.
         Proposal::Add(_) => MemberList { members: Vec::new() },
         _ => client.send("/v3/cluster/member/list", &json!({}), false).await?,
     };

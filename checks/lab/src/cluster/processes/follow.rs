@@ -58,7 +58,7 @@ pub async fn report_end<S: System>(processes: Arc<Processes<S>>, name: NodeId, p
             (&processes.run, format!("{name} stops after a failed write: {}", processes.last_words(name)));
         run.add_crash(run.now(), ("crash", None), name, &text, Some(process.number()));
     } else if !process.is_asked_to_end() && S::ADDS_BEFORE_START && status.success() {
-        // Such a system stops a server that was removed.
+        // An etcd server exits successfully by itself when it is removed from the cluster.
         processes.run.add_fault(
             processes.run.now(),
             "stop",

@@ -25,10 +25,10 @@ use crate::cluster::lock::lock;
 use crate::cluster::recording::JOURNALS;
 use crate::scenario::{Expected, Injection, Proposal};
 
-/// Flag that chooses the program. Only `lab` knows it.
+/// Flag with the path of the server's executable. It is not passed on to the server.
 pub const PROGRAM: &str = "--hashicorp";
 
-/// The program, and what its servers have reported.
+/// The executable of the Go server, and what its servers have reported.
 #[derive(Debug)]
 pub struct Hashicorp {
     program: String,
@@ -201,7 +201,7 @@ pub fn lacks(flags: &[String]) -> Option<String> {
     })
 }
 
-/// Returns the flags of `lab node` as the program has them, and a note about each that has another effect, or none.
+/// Translates flags of `lab node` for the Go server. Also returns a note on each that has another effect, or none.
 fn translate(flags: &[String]) -> Result<(Vec<String>, Vec<String>), Failure> {
     let (mut arguments, mut notes) = (Vec::new(), Vec::new());
     for (flag, value) in pairs(flags) {
@@ -227,7 +227,7 @@ fn translate(flags: &[String]) -> Result<(Vec<String>, Vec<String>), Failure> {
                 arguments.extend(own);
             }
             ("--heartbeat-interval", _) => {
-                note("a leader sends them after 10 to 20 % of the election timeout");
+                note("a leader sends heartbeats after 10 to 20 % of the election timeout");
             }
             ("--check-quorum", _) => note("a leader always steps down if it hears from no majority"),
             ("--read-mode" | "--max-clock-drift", _) => {

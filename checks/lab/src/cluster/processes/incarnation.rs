@@ -97,14 +97,14 @@ impl Incarnation {
         self.signal(Signal::KILL)
     }
 
-    /// Sends SIGTERM, and waits until the process ends. Returns false if it had to be killed, or if `is_orderly` says so
-    /// about its exit status: then its journal is incomplete.
+    /// Sends SIGTERM, and waits until the process ends. Returns false if it had to be killed, or if `is_orderly`
+    /// rejects its exit status: then its journal is incomplete.
     pub async fn stop(&self, is_orderly: fn(ExitStatus) -> bool) -> bool {
         self.is_asked_to_end.store(true, Ordering::Relaxed);
         if !self.signal(Signal::TERM) {
             return true;
         }
-        // It may be paused.
+        // A paused process handles SIGTERM only after SIGCONT.
         self.signal(Signal::CONT);
         if let Ok(end) = tokio::time::timeout(STOPS_WITHIN, self.ended()).await {
             return end.is_none_or(is_orderly);

@@ -62,13 +62,13 @@ pub async fn measure<S: System>(
         read_p50_us: report.gets.percentile_ms(50.0) * 1000.0,
         read_p99_us: report.gets.percentile_ms(99.0) * 1000.0,
         fsync_p50_us: float(view.of_leader().map_or(0, |leader| leader.fsync_p50_us)),
-        // Processes count messages too, but those on their way when the counters are read cannot be told apart.
+        // No cost per read: the counters of real servers also include messages of reads that are still in progress.
         costs: None,
         failed: report.failed(),
     })
 }
 
-/// A client whose operations are only measured.
+/// A client whose operations are timed, but not recorded in the history.
 struct Measured<C>(C);
 
 impl<C: Operate> Target for Measured<C> {

@@ -37,7 +37,7 @@ const KNOWS_WITHIN: Duration = Duration::from_secs(2);
 /// Name of the file with the cluster's key, in the run's directory.
 pub const KEY: &str = "cluster.key";
 
-/// The faults that a server forgets when it restarts.
+/// Link and clock faults in force. A server forgets them when it restarts, so they are sent to it again.
 #[derive(Debug, Default)]
 pub struct Node {
     links: Mutex<Links>,
@@ -63,7 +63,7 @@ impl System for Node {
         let state = if server.is_founder { "new" } else { "existing" };
         let mut arguments = vec!["node".to_string(), "--chaos".into(), "--until-stdin-closes".into()];
         if server.is_edited {
-            // Without this flag the server refuses to start.
+            // Without this flag, the server refuses to start with the edited initial voters.
             arguments.push("--unsafe-initial-cluster".into());
         }
         let mut flag = |flag: &str, value: &dyn std::fmt::Display| {
@@ -137,7 +137,7 @@ impl System for Node {
             }
             Injection::Link(from, to, fault) => {
                 lock(&node.links).set((from, to), fault);
-                // A stopped server is told when it starts.
+                // A stopped server receives the fault when it starts.
                 for server in [from, to] {
                     if processes.is_up(server) && knows_both(processes, server, (from, to)) {
                         let requests = lock(&node.links).requests(server, [(from, to)]);
@@ -162,7 +162,7 @@ impl System for Node {
         }
     }
 
-    /// Disk faults are stored in a file beside the log, so they need no repetition.
+    /// Injects link and clock faults again after a restart. Disk faults survive it in a file beside the log.
     async fn repeat(processes: &Processes<Node>, server: NodeId) -> Result<(), Failure> {
         let node = &processes.system;
         let mut requests = lock(&node.links).all_requests(server);
@@ -188,7 +188,7 @@ impl Operate for Client {
         match action {
             Action::Get => match self.get(key, Consistency::Linearizable).await {
                 Ok(read) => (Outcome::Read(read.value), None),
-                // A read has no effect, so it cannot have an unknown one.
+                // A read changes nothing, so after any error it counts as failed, not as unknown.
                 Err(reason) => (Outcome::Failed, Some(reason.to_string())),
             },
             Action::Put(value) => written(&self.put(key, value).await.map(drop)),

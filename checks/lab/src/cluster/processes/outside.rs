@@ -24,7 +24,7 @@ use crate::scenario::{Command, Fault, Injection, Scenario};
 /// Time after which TCP sends a lost segment again. This is the minimum on Linux.
 const RETRANSMITS_AFTER: Duration = Duration::from_millis(200);
 
-/// Everything around the servers.
+/// The fault injectors of all servers, which work from outside the servers' processes.
 #[derive(Debug, Default)]
 pub struct Outside(Mutex<BTreeMap<NodeId, Arc<Injector>>>);
 
@@ -34,7 +34,7 @@ struct Injector {
     /// Faults of the messages that the server sends.
     links: Links,
     fired: FaultCounters,
-    /// Time at which the last bytes that arrived from each other server were sent.
+    /// For each other server, the time at which it sent the last bytes that arrived here.
     heard: Mutex<BTreeMap<NodeId, Instant>>,
     disk: Mutex<DiskFault>,
     tracer: tokio::sync::Mutex<Option<Tracer>>,
@@ -107,7 +107,7 @@ pub fn lacks(fault: &Fault) -> Option<&'static str> {
         Fault::Deliver { .. } | Fault::Drop { .. } => "its messages are bytes in a TCP connection",
         Fault::Timeout(_) => "its election timer cannot be reached from outside",
         Fault::Link { fault, .. } if fault.duplicate > 0.0 => "TCP removes duplicates",
-        // A server can lose its data and found a cluster of its own.
+        // Only one edit is possible: a server loses its data, and starts a new cluster as its only voter.
         Fault::EditCluster { server, initial_voters } if initial_voters[..] != [*server] => {
             "after its first start, it ignores --initial-cluster"
         }
@@ -201,7 +201,7 @@ pub async fn release<S: System>(processes: &Processes<S>, server: NodeId) {
 /// Records how often each fault took effect at a server.
 pub fn count_faults<S: System>(processes: &Processes<S>, server: NodeId) {
     let counts = processes.outside.of(server).fired.counts();
-    // This process counts for all incarnations.
+    // The lab keeps these counts across the server's restarts, so they are all recorded under incarnation 0.
     processes.run.fault_counts().update(server, 0, &counts);
 }
 

@@ -98,7 +98,7 @@ pub trait System: fmt::Debug + Send + Sync + Sized + 'static {
     /// Returns whether a server has reported an event of this kind since its start.
     fn has_reported(processes: &Processes<Self>, name: NodeId, kind: &str) -> bool;
 
-    /// Returns why a measurement would say nothing with the current flags, if so.
+    /// Returns the reason if a measurement of throughput and latency would be meaningless with the current flags.
     fn cannot_measure(_: &Processes<Self>) -> Option<String> {
         None
     }
@@ -137,7 +137,7 @@ pub trait System: fmt::Debug + Send + Sync + Sized + 'static {
     /// If a fault cannot be injected.
     fn repeat(processes: &Processes<Self>, name: NodeId) -> impl Future<Output = Result<(), Failure>> + Send;
 
-    /// Ends what would keep a server from stopping. Also called after a server was killed.
+    /// Removes anything that would keep a server from stopping, such as a stalled disk. Also called after a kill.
     fn release(_: &Processes<Self>, _: NodeId) -> impl Future<Output = ()> + Send {
         std::future::ready(())
     }

@@ -1,4 +1,4 @@
-//! Programs that end with this one, although they do not know it.
+//! Starts other programs so that the kernel kills them when `lab` ends.
 //!
 //! `lab tied PID PROGRAM …` asks the kernel to kill it when process PID ends, and then becomes the program.
 
@@ -9,7 +9,7 @@ use std::process::{Command, ExitCode};
 use raftlab_check::verdict::exit;
 use rustix::process::{Signal, getppid, set_parent_process_death_signal};
 
-/// Subcommand that becomes another program.
+/// Subcommand that replaces its own process with another program (`exec`).
 pub const VERB: &str = "tied";
 
 /// Returns the arguments with which `lab` becomes a program that ends with this process.

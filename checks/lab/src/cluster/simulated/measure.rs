@@ -58,7 +58,7 @@ impl Askers {
         measure: &Measure,
         (seed, window): (u64, u64),
     ) -> Askers {
-        // The clients of loads have the first numbers.
+        // Count down from `u64::MAX` to get other random numbers than the clients of loads, which count up.
         let mix = OperationMix::new(seed, u64::MAX - window, measure.keys.into(), measure.reads);
         let mut askers = Askers {
             all: clients.into_iter().map(|client| (client, false)).collect(),
@@ -156,7 +156,7 @@ impl Simulated {
 }
 
 impl Inner {
-    /// Lets time pass, and returns the work of a server meanwhile.
+    /// Lets time pass, and returns how many `AppendEntries` and fsyncs a server made meanwhile.
     fn works_for(&mut self, run: &Recording, server: NodeId, micros: u64) -> Work {
         let before = self.work(server);
         let until = self.world.now().0 + micros;
@@ -182,7 +182,7 @@ impl Inner {
         self.measurers[..wanted].to_vec()
     }
 
-    /// Ends the clients, and waits for their last responses. Returns what was counted before.
+    /// Stops the measuring clients, and waits for their last responses. Returns the counts without those responses.
     fn end_askers(&mut self, run: &Recording) -> Counted {
         let Some(askers) = &mut self.askers else { return Counted::default() };
         askers.is_ending = true;

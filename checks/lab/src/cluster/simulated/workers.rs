@@ -83,7 +83,7 @@ impl Workers {
                 request => world.request_with_timeout(worker.client, request, BOUND_TIMEOUT),
             }
             worker.in_progress = Some(InProgress { key, action, start_us: now });
-            // A client does not catch up after a slow response.
+            // After a slow response, a client sends no burst of requests to make up for its rate.
             worker.next_at = worker.pace.map_or(0, |pace| now + pace);
         }
     }
@@ -140,7 +140,7 @@ pub fn outcome(action: &Action, response: Option<&ClientResponse>) -> Outcome {
         |bytes: &Option<Bytes>| bytes.as_ref().map(|bytes| String::from_utf8_lossy(&bytes.0).into_owned());
     match (response, action) {
         (Some(ClientResponse::Value(value)), _) => Outcome::Read(text(value)),
-        // A read has no effect, so it cannot have an unknown one.
+        // A read changes nothing, so without a value it counts as failed, not as unknown.
         (_, Action::Get) | (Some(ClientResponse::NotDone(_)), _) => Outcome::Failed,
         (Some(ClientResponse::Done(Response::Mismatch { value })), _) => Outcome::Unequal(text(value)),
         (Some(ClientResponse::Done(Response::Done { .. })), Action::Cas { .. }) => Outcome::Swapped,

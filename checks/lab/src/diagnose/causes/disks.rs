@@ -11,7 +11,7 @@ use super::super::systems::System;
 use crate::run::clock::Span;
 use crate::run::files::Second;
 
-/// Returns what the documentation of another system asks of its disks.
+/// Returns why a slow fsync matters: for etcd, the limit in its FAQ.
 fn limit(facts: &Facts) -> &'static str {
     if facts.system == System::Etcd {
         "etcd's FAQ asks for a 99th percentile below 10 ms"
@@ -82,8 +82,8 @@ pub fn slow(facts: &Facts) -> Argument {
     argument
 }
 
-/// Adds evidence of a slow disk in another system, whose clients are unknown: the fsyncs alone, or without metrics the
-/// logs.
+/// Adds evidence of a slow disk in another system, such as etcd. There are no results of clients, so the evidence is
+/// the fsync metrics, or else the logs.
 fn slow_elsewhere(facts: &Facts, argument: &mut Argument) {
     for disk in &facts.disks {
         if let Some((span, took)) = disk.slow.iter().max_by_key(|(_, took)| *took) {
@@ -121,7 +121,7 @@ fn slow_while_leading(facts: &Facts, argument: &mut Argument) {
                 return;
             }
         }
-        // Faster than a heartbeat interval, but every write waits for it.
+        // A disk can be slow even if an fsync takes less than a heartbeat interval: every write waits for it.
         let is_fast = |other: &Disk| other.server == disk.server || other.p50_us * WELL <= disk.p50_us;
         let seconds = waited_seconds(facts, &[(leader.span, disk.p50_us)]);
         if disk.p50_us * 2 >= facts.heartbeat_us && facts.disks.iter().all(is_fast) && seconds > 1 {

@@ -72,7 +72,7 @@ fn split(facts: &Facts, argument: &mut Argument) {
             first.says,
             first.place
         );
-        // A single one may have been removed on purpose.
+        // A single server may have been removed on purpose, so it is weaker evidence.
         argument.pro(if servers.len() > 1 { DECISIVE } else { STRONG }, says);
     }
     // A leader needs a majority, unless it does not count the others anymore.
@@ -119,7 +119,7 @@ pub fn other_cluster(facts: &Facts) -> Argument {
     };
     let count = remarks.len();
     argument.pro(DECISIVE, format!("{}: {} ({count} such lines)", first.place, first.says));
-    // Most members know the right cluster.
+    // Group the servers by cluster ID. The most common ID counts as the right one.
     let mut clusters: Vec<(&str, Vec<&str>)> = Vec::new();
     for remark in &remarks {
         let Some(cluster) = own_cluster(&remark.says) else { continue };

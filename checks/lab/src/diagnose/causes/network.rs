@@ -124,10 +124,10 @@ pub fn server_cut_off(facts: &Facts) -> Argument {
             .losses()
             .any(|change| change.from.server == cut.server && change.gap.until_us >= facts.span.from_us)
     };
-    // Nobody knows whether clients of other systems noticed, so a past isolation matters, too.
+    // Other systems provide no results of clients, so a long isolation counts even if it is over.
     let matters = |cut: &&Isolation| {
         let is_long = facts.system.is_foreign() && cut.span.us() >= 2 * facts.election_us;
-        // Without any leader, the majority is lost.
+        // If the cluster had no leader at all, the cause is a lost majority, not one isolated follower.
         let middle = cut.span.from_us + cut.span.us() / 2;
         let is_led = !facts.system.is_foreign() || !facts.leaderless.iter().any(|gap| gap.covers(middle));
         (is_long || facts.lasts(cut.span)) && is_led && !is_slow(facts, cut) && !has_lost(cut)
@@ -333,7 +333,7 @@ fn stuck(facts: &Facts) -> Option<Span> {
                     .iter()
                     .any(|cut| cut.server == own.by && cut.span.us() >= 3 * facts.election_us)
         });
-        // A gap may only be the time between two scrapes.
+        // Without terms, require a sample of an election: the scrapes may just have missed the leader.
         let is_seen = |own: &Series| own.was(Role::PreCandidate, **gap) || own.was(Role::Candidate, **gap);
         (facts.has_terms || facts.series.iter().any(is_seen))
             && gap.us() >= STUCK_ELECTIONS * facts.election_us
@@ -347,7 +347,7 @@ fn stuck(facts: &Facts) -> Option<Span> {
 
 /// Returns whether servers received votes of others in a period. `None` without logs.
 fn hears(facts: &Facts, span: Span) -> Option<bool> {
-    // What was sent before may still arrive.
+    // Skip the first election timeout: messages sent before the period may still arrive then.
     let since_us = span.from_us + facts.election_us;
     let heard = facts.remarks_of(Kind::Heard).filter(|own| (since_us..span.until_us).contains(&own.at_us));
     facts.has_terms.then(|| heard.count() > 0)

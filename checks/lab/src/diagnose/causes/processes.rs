@@ -87,7 +87,7 @@ pub fn paused(facts: &Facts) -> Argument {
     argument
 }
 
-/// Adds evidence of a pause that no scrape met: the old leader logs a very late heartbeat, but no slow fsync.
+/// Adds evidence of a pause between two scrapes: the old leader logs a very late heartbeat, but no slow fsync.
 fn paused_between_scrapes(facts: &Facts, change: &Change, argument: &mut Argument) {
     let (leader, window) = (&change.from.server, facts.before(change));
     let until_us = change.from.span.until_us.max(window.until_us) + facts.election_us;
@@ -167,7 +167,7 @@ pub fn server_down(facts: &Facts) -> Argument {
     argument
 }
 
-/// Returns the silence of the old leader in which it lost leadership, if there is one.
+/// Returns the period in which the old leader did not answer and lost leadership, if there is one.
 fn silence<'a>(facts: &'a Facts, change: &Change) -> Option<&'a Silence> {
     let window = facts.before(change);
     facts.silences().find(|silence| silence.server == change.from.server && silence.span.meets(window, 0))

@@ -77,7 +77,7 @@ pub fn wrong_clock(facts: &Facts) -> Argument {
         };
         argument.pro(STRONG, says);
         if wrong.is_jump {
-            argument.pro(STRONG, "a slow answer changes a clock by less");
+            argument.pro(STRONG, "the jump is too large for a slow scrape to explain it");
         } else if wrong.span.us() > facts.election_us {
             argument.pro(
                 STRONG,
@@ -131,7 +131,7 @@ pub fn overload(facts: &Facts) -> Argument {
                 .pro(STRONG, format!("{} used {:.0} % of a CPU core on average", own.server, share * 100.0));
         }
     }
-    // Otherwise writes wait for the network.
+    // A backlog with `is_overload == Some(false)` points to a slow network instead.
     if let Some(backlog) = facts.backlog.as_ref().filter(|backlog| backlog.is_overload != Some(false)) {
         let (pending, wait) = (backlog.pending, duration(backlog.wait_us));
         argument.pro(

@@ -48,7 +48,7 @@ fn returned(facts: &Facts, argument: &mut Argument) {
         let is_healthy =
             facts.disk(leader).is_none_or(|disk| disk.slow_in(facts.before(change), 0).is_none())
                 && !facts.silences().any(|silence| silence.server == *leader && silence.span.meets(gap, 0));
-        // While it asks for votes, it still has no leader.
+        // The isolation need not end exactly at the leader change: a returned server has no leader while it campaigns.
         let is_back = |cut: &&Isolation| {
             cut.server != *leader
                 && cut.span.from_us + 2 * facts.election_us <= gap.from_us

@@ -43,8 +43,8 @@ impl RecoveryCheck {
 }
 
 impl Run<'_> {
-    /// Runs the drawn check, or the next one that the settings guarantee. Returns the check that ran, if any, and its
-    /// result.
+    /// Runs the randomly chosen check `drawn`. If the servers' settings do not guarantee its property, runs the next
+    /// check for which they do. Returns the check that ran, if any, and its result.
     pub(super) fn check_recovery(
         &mut self,
         drawn: RecoveryCheck,
@@ -68,7 +68,7 @@ impl Run<'_> {
                 })
             }
             RecoveryCheck::CutLink => {
-                // While clients write, the follower's log is too old to win an election.
+                // Stop the writes: otherwise the follower's log falls behind, and it could not win an election anyway.
                 self.are_clients_done = true;
                 self.pass(self.world.now().0 + 1_000_000);
                 self.cut(&[leader], &[follower], false);
@@ -97,13 +97,13 @@ impl Run<'_> {
             }
         };
         self.inject(&Fault::Heal);
-        // An old request that changed the membership only now is another reason for a new leader.
+        // Report no violation if a delayed request changed the membership: that can also change the leader.
         let is_same = members == self.newest();
         let violation = why.filter(|_| is_same).map(|why| Violation { property: check.property(), why });
         (Some(check), violation.map_or(Ok(()), Err))
     }
 
-    /// Returns the leader and its followers, if all voters are running and at least three.
+    /// Returns the leader and its followers, if there are at least three voters and all of them are running.
     fn before(&mut self) -> Option<Before> {
         self.stop_outsiders();
         let leader = self.leader()?;

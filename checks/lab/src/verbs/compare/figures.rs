@@ -1,4 +1,4 @@
-//! Figures of a run, and the conclusion from those of two runs.
+//! Measurements of a run, and a summary of how those of two runs differ.
 
 use std::fmt;
 use std::path::Path;
@@ -15,15 +15,15 @@ const OPERATIONS_MIN: u64 = 5;
 const TIME_MIN_US: f64 = 1000.0;
 /// Minimum difference between two percentages that matters.
 const SHARE_MIN: f64 = 5.0;
-/// Maximum number of figures in the conclusion.
+/// Maximum number of differences that the summary above the table names.
 const NAMED_MAX: usize = 3;
 
-/// A figure of a run.
+/// A measurement of a run, such as its p99 latency.
 #[derive(Clone, Debug)]
 pub struct Figure {
     /// Name of its row.
     pub name: &'static str,
-    /// Clause for the conclusion, with `{}` for the value. Empty if other figures say the same better.
+    /// Phrase for the summary above the table, with `{}` for the value. Empty to leave it out of the summary.
     clause: &'static str,
     /// The value.
     pub value: Amount,

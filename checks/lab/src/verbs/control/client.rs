@@ -1,4 +1,4 @@
-//! The side of the commands: finds the run, sends a request, and reads the replies.
+//! Client side of the control socket: finds the running cluster, sends a request, and reads the replies.
 
 use std::ffi::OsString;
 use std::fs;
@@ -105,7 +105,7 @@ pub async fn find(dir: Option<&Path>) -> Result<(PathBuf, UnixStream), Failure> 
     let runs = Path::new("runs");
     let mut dirs: Vec<_> =
         fs::read_dir(runs).into_iter().flatten().flatten().map(|entry| entry.path()).collect();
-    // The names start with the time. `latest` is the last one, but may belong to another command.
+    // Names start with a timestamp, so this sorts by age. `latest` sorts last, but may not be a running cluster.
     dirs.sort();
     for dir in dirs.into_iter().rev() {
         if let Ok(connection) = connect(&dir).await {

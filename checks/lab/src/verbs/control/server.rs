@@ -1,4 +1,4 @@
-//! The side of the run: one task for each connection.
+//! Server side of the control socket: answers commands such as `lab chaos`, with one task for each connection.
 
 use std::sync::Arc;
 

@@ -1,5 +1,5 @@
-//! The socket in a directory with any name. The address of a Unix socket has at most 107 bytes. For a longer path the
-//! directory is opened, and the socket is addressed through `/proc/self/fd`, which works on Linux.
+//! The control socket, even in a directory with a long path. The address of a Unix socket has at most 107 bytes. For a
+//! longer path the directory is opened, and the socket is addressed through `/proc/self/fd`, which works on Linux.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};

@@ -1,4 +1,5 @@
-//! Drills on etcd and hashicorp/raft. They leave pages of metrics and logs, and are the ground truth of `lab diagnose`.
+//! Drills on etcd and hashicorp/raft. They save metrics and logs of incidents with known causes, against which `lab
+//! diagnose` is tested.
 
 use std::fs;
 use std::path::Path;
@@ -65,7 +66,7 @@ fn capture(script: &str, args: &DrillArgs, dir: &Path, common: &Common) -> Resul
     let ended = run::run_silently(&file.to_string_lossy(), &args, common);
     fs::remove_file(file).map_err(failed)?;
     ended?;
-    // The verdict needs journals and samples. A drill only needs all of its faults.
+    // Ignore the verdict, which needs journals and samples. Check only that the incident happened as scripted.
     let document = fs::read(answer.join("scenario.json")).map_err(failed)?;
     let ScenarioDocument { faults, expectations, stopped, .. } =
         serde_json::from_slice(&document).map_err(|error| Failure::internal(error.to_string()))?;
@@ -84,7 +85,8 @@ fn capture(script: &str, args: &DrillArgs, dir: &Path, common: &Common) -> Resul
     Ok(())
 }
 
-/// Replaces each `{1..9}` by a random number, and all `{a|b}` by the alternatives at one random position.
+/// Replaces each `{1..9}` by a random number, and each `{a|b}` by one alternative. One random choice holds for all
+/// lists: `{a|b} {c|d}` becomes `a c` or `b d`.
 fn fill(template: &str, seed: u64) -> String {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let position = rng.next_u32() as usize;

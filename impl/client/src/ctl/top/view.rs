@@ -92,7 +92,7 @@ impl View {
         let leader = self.leader();
         let rows = self.rows.iter().map(|row| table_row(row, leader));
         Widget::render(Table::new(rows, widths).header(header), table, buffer);
-        // An error message does not fit into the columns, so it covers them.
+        // An error message is too long for one column, so it is drawn across the columns of its row.
         for (at, row) in self.rows.iter().enumerate() {
             let Ok(at) = u16::try_from(at) else { break };
             if let (Err(message), true) = (&row.status, at.saturating_add(1) < table.height) {

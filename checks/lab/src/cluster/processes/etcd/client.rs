@@ -87,7 +87,7 @@ impl Operate for EtcdClient {
         match action {
             Action::Get => match self.get(key, false).await {
                 Ok(value) => (Outcome::Read(value), None),
-                // A read has no effect, so it cannot have an unknown one.
+                // A read changes nothing, so after any error it counts as failed, not as unknown.
                 Err(failure) => (Outcome::Failed, Some(failure.reason().to_string())),
             },
             Action::Put(value) => {

@@ -1,11 +1,11 @@
-//! The flags of `lab node`, as etcd has them.
+//! Translates the flags of `lab node` to etcd's settings.
 
 use std::collections::BTreeMap;
 
 use raftlab_node::units::{duration, micros};
 use serde_json::Value;
 
-/// Flag that chooses the program. Only `lab` knows it.
+/// Flag with the path of the etcd executable. It is not passed on to etcd.
 pub const PROGRAM: &str = "--etcd";
 
 /// Returns the program that these flags choose: by default, `etcd` on PATH.

@@ -21,7 +21,7 @@ pub struct LogReader {
     is_starting: bool,
 }
 
-/// The used part of a line.
+/// The fields of a JSON log line that the lab reads.
 #[derive(Deserialize)]
 struct Line {
     ts: String,

@@ -75,7 +75,7 @@ impl LogReader {
             "failed to commit logs" => self.reason = Some("its disk failed".into()),
             "removed ourself, transitioning to follower" => self.reason = because(RoleReason::Removed),
             "entering candidate state" => {
-                // Nothing else makes a server start an election at once.
+                // If no timeout was logged before, only a leadership transfer can have started this election.
                 let transfer = || "the leader transfers leadership to it (dissertation 3.10)".into();
                 self.reason = self.reason.take().or_else(|| Some(transfer()));
                 self.is_electing = true;

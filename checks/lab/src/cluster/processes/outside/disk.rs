@@ -31,7 +31,7 @@ const ATTACHES_WITHIN: Duration = Duration::from_secs(5);
 /// Counter of syncs that failed.
 const DISK_FAIL: &str = "disk_fail";
 
-/// A disk that is faulty until this is stopped.
+/// Handle of a running `strace`. The disk stays faulty until the tracer is stopped.
 #[derive(Debug)]
 pub struct Tracer {
     stops: watch::Sender<bool>,
@@ -127,7 +127,7 @@ async fn keep_slow(
     loop {
         let delayed = traced.halves();
         let has_synced = async {
-            // A write and its sync, or both syncs of a database.
+            // A random delay covers two calls: a write and its sync, or both syncs of a database commit.
             while !is_random || traced.halves() < delayed + 2 {
                 tokio::time::sleep(LOOKS_EVERY).await;
             }
@@ -137,7 +137,7 @@ async fn keep_slow(
             _ = strace.ended() => true,
             () = has_synced => false,
         };
-        // SIGTERM would make it wait for a server that was killed. The kernel lets delayed calls continue.
+        // With SIGTERM, `strace` would wait for a server that was killed. The kernel lets delayed calls continue.
         strace.kill();
         strace.ended().await;
         let calls = traced.calls();
@@ -205,7 +205,7 @@ impl Traced {
         self.lines(&["fdatasync(", "write(", "pwrite64("])
     }
 
-    /// Returns the number of finished system calls that waited for half of a delay.
+    /// Returns the number of delayed `write` and `fdatasync` calls that finished. Each waits half of the disk's delay.
     fn halves(&self) -> usize {
         let output = fs::read_to_string(&self.output).unwrap_or_default();
         output.lines().filter(|line| line.contains("(DELAYED)") && !line.contains("pwrite64")).count()

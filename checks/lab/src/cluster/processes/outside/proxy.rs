@@ -79,7 +79,7 @@ async fn forward<S: System>(
     name: NodeId,
     to: SocketAddr,
 ) {
-    // Others dial a server that is down many times a second. It refuses them, at the least cost.
+    // Peers dial a stopped server many times a second. Reset these connections at once, which is cheapest.
     if processes.process_of(name).is_none_or(|process| process.exit_status().is_some()) {
         let _ = stream.set_zero_linger();
         return;
@@ -92,7 +92,7 @@ async fn forward<S: System>(
             servers.into_iter().filter_map(|(name, server)| Some((name, server.incarnation?.pid())));
         servers.find(|(_, pid)| owns(*pid, inode)).map(|(name, _)| name)
     };
-    // Other connections must not wait for the search.
+    // The search in `/proc` blocks, and must not hold up other connections.
     let dialer = || tokio::task::block_in_place(search);
     let known = match from.ip() {
         IpAddr::V4(ip) if ip.octets().starts_with(&SOURCES) => Some(NodeId(ip.octets()[3].into())),
@@ -141,7 +141,7 @@ async fn pump(
             let mut segment = vec![0; SEGMENT_BYTES];
             let length = source.read(&mut segment).await.unwrap_or(0);
             segment.truncate(length);
-            // The end of a connection needs a segment, too.
+            // An empty segment closes the connection. Link faults delay it like any other.
             let sent = Instant::now();
             latest = latest.max(sent + sender.pass(to).await);
             if sends.send((sent, latest, segment)).await.is_err() || length == 0 {

@@ -19,6 +19,7 @@ pub mod catalogue;
 mod code;
 pub mod search;
 pub mod session;
+mod snapshots;
 
 use std::net::{AddrParseError, Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};

@@ -6,7 +6,7 @@ use std::net::TcpStream;
 use raftlab_check::gallery;
 use raftlab_lab::scenario::{Command, Scenario};
 use raftlab_lab::serve::catalogue::catalogue;
-use raftlab_lab::serve::search::{counterexample, explorer, from};
+use raftlab_lab::serve::search::{counterexample, explorer, follow, from};
 use raftlab_lab::serve::session::{Purpose, play};
 
 /// The web lab reduces the load of its stories. Their expectations must still hold.
@@ -71,10 +71,21 @@ fn a_running_cluster_breaks_without_a_rule() {
 #[test]
 fn a_running_cluster_breaks_without_a_rule_for_client_sessions() {
     for rule in gallery::all().filter(|rule| rule.bounds().max_resends > 0) {
-        let text =
-            from("up 3\nput x 1 as w1\nwait 1s\n", rule.name).expect("the scenario can be played").text;
+        // With snapshots, a search of three servers reaches the web lab's memory limit.
+        let servers = if rule.bounds().max_compactions > 0 { 1 } else { 3 };
+        let text = from(&format!("up {servers}\nput x 1 as w1\nwait 1s\n"), rule.name).expect(rule.name).text;
         assert!(text.starts_with(&format!("“{}” is violated after", rule.property)), "{}: {text}", rule.name);
         assert!(!text.ends_with(" 0 steps"), "{}: the cluster was correct until the search began", rule.name);
+    }
+}
+
+/// Read in the model's format, a real snapshot would look like a damaged log.
+#[test]
+fn a_snapshot_on_the_stage_is_no_violation() {
+    let scenario = "up 3 --snapshot-count 5\nload 1 clients rate 20\nwait 1s\nstop-load\nwait 1s\n";
+    for rule in ["majority-commits", "chunks-in-order"] {
+        let start = serde_json::to_value(follow(scenario, rule, "/0").expect(rule)).expect("plain data");
+        assert!(start["stream"]["verdict"].is_null(), "{rule}: {}", start["stream"]["verdict"]);
     }
 }
 

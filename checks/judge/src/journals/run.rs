@@ -185,7 +185,7 @@ impl Run {
                 (own.writing, own.queue) = (None, DiskQueue::default());
                 if !running.contains(id) {
                     (own.raft, _) = Raft::recover(Arc::new(server.raft.config().clone()), own.disk.clone());
-                    own.applied = Index(0);
+                    own.applied = own.raft.log().base().index;
                 }
                 model::Server { ghosts, ..own }
             })

@@ -20,6 +20,7 @@ use serde::Serialize;
 
 use super::Refused;
 use super::session::{self, Purpose};
+use super::snapshots;
 use crate::report::judgements;
 
 /// Maximum time of a search.
@@ -183,9 +184,12 @@ fn on_stage(scenario: &str, setup: Setup) -> Result<Setup, Refused> {
     if scenario.is_empty() {
         return Ok(setup);
     }
-    let (_, servers) = session::play_and(scenario, Purpose::Search, |dir, _, running| {
+    let (_, mut servers) = session::play_and(scenario, Purpose::Search, |dir, _, running| {
         journals::last_servers(&judgements::journals(dir), &judgements::options(dir)?, running)
     })?;
+    if setup.bounds.max_compactions > 0 || servers.iter().any(|server| server.raft.snapshot().is_some()) {
+        servers = snapshots::in_model_format(&servers);
+    }
     Ok(Setup { bounds: bounds(&setup, &servers), start: Arc::from(servers), ..setup })
 }
 

@@ -1,0 +1,58 @@
+//! Prepares the servers on the stage for a search with snapshots.
+//!
+//! A real snapshot contains the key-value store. A snapshot of the model lists the applied entries, and has four bytes for
+//! each command.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use raftlab_core::{Command, Names, NodeId, Snapshot};
+use raftlab_model::{Server, encode_state};
+
+/// Returns the servers with short names for their commands, such as `#1`, and with snapshots in the model's format.
+pub fn in_model_format(servers: &[Server]) -> Vec<Server> {
+    let numbers = RefCell::default();
+    let applied = servers.iter().map(|server| &server.ghosts.applied).max_by_key(|applied| applied.len());
+    let commands = Translation { numbers: &numbers, snapshot: None };
+    let applied: Vec<_> = applied.into_iter().flatten().map(|entry| entry.renamed(&commands)).collect();
+    let translate = |server: &Server| {
+        let snapshot = server.raft.snapshot().map(|real| {
+            let covered = applied.partition_point(|entry| entry.id.index <= real.last.index);
+            (&**real, encode_state(&applied[..covered]).into())
+        });
+        server.renamed(Arc::new(server.raft.config().clone()), &Translation { numbers: &numbers, snapshot })
+    };
+    servers.iter().map(translate).collect()
+}
+
+/// Replacements for the commands and the snapshot of one server.
+struct Translation<'a> {
+    /// Number of each command, the same for all servers.
+    numbers: &'a RefCell<BTreeMap<Command, usize>>,
+    /// The server's snapshot, and its state in the model's format.
+    snapshot: Option<(&'a Snapshot, Arc<[u8]>)>,
+}
+
+impl Names for Translation<'_> {
+    fn node(&self, id: NodeId) -> NodeId {
+        id
+    }
+
+    fn command(&self, command: &Command) -> Command {
+        let mut numbers = self.numbers.borrow_mut();
+        let next = numbers.len() + 1;
+        let number = *numbers.entry(command.clone()).or_insert(next);
+        // Four hexadecimal digits are enough for the longest session.
+        let name = if number < 1000 { format!("#{number}") } else { format!("{number:04X}") };
+        Command::new(name.as_bytes())
+    }
+
+    fn state(&self, state: &[u8]) -> Arc<[u8]> {
+        match &self.snapshot {
+            Some((real, encoded)) if *real.state == *state => Arc::clone(encoded),
+            // The chunks of an unfinished transfer are lost, like messages on their way.
+            _ => Arc::default(),
+        }
+    }
+}

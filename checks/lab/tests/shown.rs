@@ -181,10 +181,11 @@ fn the_table_of_weakenings_is_complete_and_correct() {
     let tried = table.lines().filter(|line| !line.contains("not simulated")).count() - 2;
     let total = format!("{detected} of {tried} weakenings were detected in the simulator, within 1000 seeds");
     assert_eq!(table.lines().last(), Some(total.as_str()));
+    let all = table.lines().count() - 2;
     let sentence = format!(
-        "Of 95, {detected} are noticed within 1,000 runs, and {} are not. The other {} break",
+        "Of {all}, {detected} are noticed within 1,000 runs, and {} are not. The other {} break",
         tried - detected,
-        95 - tried
+        all - tried
     );
     let readme = read(&checks_dir().join("../README.md")).split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(readme.contains(&sentence), "the README does not contain: {sentence}");

@@ -37,7 +37,7 @@ impl StepId {
         reason = "a row has fewer than four million steps, and there are at most 15 actors"
     )]
     pub fn new(actor: usize, step: usize, changes_actor: bool) -> StepId {
-        debug_assert!(step < 1 << StepId::STEP_BITS, "too many steps in one row");
+        assert!(step < 1 << StepId::STEP_BITS, "too many steps in one row");
         StepId(u32::from(changes_actor) << 31 | (actor as u32) << StepId::STEP_BITS | step as u32)
     }
 

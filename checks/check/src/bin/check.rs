@@ -9,6 +9,9 @@ use raftlab_check::search::INTERRUPTED;
 use raftlab_check::verdict::exit;
 use raftlab_check::{commands, console};
 
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 fn main() -> ExitCode {
     let cli = Cli::parse();
     console::log_to_stderr(&cli.common);

@@ -53,6 +53,8 @@ pub async fn await_outcome(cluster: &Cluster, expect: &Expect) -> Outcome {
         leads,
         leaderships: BTreeSet::new(),
     };
+    // A change of leader leaves a higher term behind, so `same leader` can poll less often.
+    let interval = if expect.what == Expected::SameLeader { 10 * LOOKS_EVERY } else { LOOKS_EVERY };
     loop {
         before.see(&view);
         let holds = is_true(cluster, &view, &expect.what, &before).await;
@@ -66,7 +68,7 @@ pub async fn await_outcome(cluster: &Cluster, expect: &Expect) -> Outcome {
             let differs = if holds { None } else { explain(cluster, expect, &mut before).await };
             return Outcome { text: expect.to_string(), holds, after_ms, evidence, differs };
         }
-        cluster.backend.sleep(LOOKS_EVERY.min(expect.within.saturating_sub(waited))).await;
+        cluster.backend.sleep(interval.min(expect.within.saturating_sub(waited))).await;
         before.looked = cluster.run.now();
         // If polling the servers times out early, no leader is seen, and `same leader` would wrongly fail.
         let waited =

@@ -184,6 +184,6 @@ pub fn linearizability(path: &Path) -> Option<Linearizability> {
         Order::Undecided { key, why } => format!("undecided for key {key:?}: {why}"),
     };
     let (operations, writes) = (operations.len() as u64, writes.count() as u64);
-    debug_assert_eq!(judged.exit() == exit::OK, verdict == Verdict::Verified);
+    assert_eq!(judged.exit() == exit::OK, verdict == Verdict::Verified);
     Some(Linearizability { verdict, exit: judged.exit(), says, operations, writes, picture })
 }

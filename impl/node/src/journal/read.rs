@@ -128,7 +128,7 @@ impl Reader {
         let file = path.file_name().unwrap_or(path.as_os_str()).to_string_lossy().into_owned();
         let of = |error| ReadError::Io { file: file.clone(), error };
         let (contents, len) = Contents::open(path).map_err(of)?;
-        let mut bytes = BufReader::with_capacity(1 << 20, contents);
+        let mut bytes = BufReader::with_capacity(64 << 10, contents);
         let head = match len {
             0 => return Err(ReadError::Empty(file)),
             _ if len < FILE_HEAD_BYTES as u64 => return Err(ReadError::Cut { file, offset: 0, record: 0 }),

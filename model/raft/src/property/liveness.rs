@@ -202,7 +202,7 @@ impl Run {
             if (phase.is_cut)(from, to) {
                 continue;
             }
-            left = left.checked_sub(1).ok_or("the servers exchange messages without end".to_string())?;
+            left = left.checked_sub(1).ok_or("the servers exchange messages without end")?;
             self.step(to, Input::Receive { from, message }, phase);
         }
         Ok(())
@@ -248,9 +248,10 @@ impl Run {
     /// Updates the deadlines of a server: starts the timers in `restart`, and drops timers that stopped.
     fn update_deadlines(&mut self, at: usize, restart: &[Timer]) {
         let raft = &self.rafts[at];
+        let running = raft.timers();
         for timer in Timer::ALL {
             let deadline = &mut self.deadlines[at][timer as usize];
-            if !raft.timers().contains(&timer) {
+            if !running.contains(&timer) {
                 *deadline = NEVER;
             } else if restart.contains(&timer) {
                 *deadline = self.now + duration(raft, timer);
@@ -260,10 +261,10 @@ impl Run {
 
     /// Returns the earliest deadline, with the position of its server and its timer. `None` if no timer is running.
     fn earliest(&self) -> Option<(u64, usize, Timer)> {
-        let of = |(at, deadlines): (usize, &[u64; TIMERS])| {
-            Timer::ALL.into_iter().map(|timer| (deadlines[timer as usize], at, timer)).min()
-        };
-        self.deadlines.iter().enumerate().filter_map(of).min().filter(|(due, ..)| *due != NEVER)
+        let deadlines = self.deadlines.as_flattened();
+        let due = deadlines.iter().copied().min().filter(|due| *due != NEVER)?;
+        let place = deadlines.iter().position(|deadline| *deadline == due)?;
+        Some((due, place / TIMERS, Timer::ALL[place % TIMERS]))
     }
 }
 
@@ -570,6 +571,11 @@ fn others_follow_one_leader(ends: &[Vec<Raft>], gone: &[NodeId]) -> Verdict {
         servers.iter().filter(|raft| leader.membership().standing(raft.id()) > Standing::NonMember);
     let behind = followers.find(|raft| raft.term() != leader.term() || raft.commit() != end);
     behind.map_or(Ok(()), |raft| {
-        Err(format!("{} leads with {leader:?}, but one server has {raft:?}", leader.id()))
+        let (id, term, commit) = (raft.id(), raft.term(), raft.commit());
+        Err(format!(
+            "{} leads term {} with entries up to {end}, but {id} stays in term {term} with commitIndex {commit}",
+            leader.id(),
+            leader.term()
+        ))
     })
 }

@@ -34,7 +34,7 @@ export function nearTimes({ left, right, time, x: place }) {
     let step = 1e7;
     while (step > 1 && Math.ceil(from / step) * step > to) step /= 10;
     const round = Math.ceil(from / step) * step;
-    // Between two events at the same time, there is no round one.
+    // Between two events at the same time, there is no round time to show.
     if (step > 1 && (!times.length || place(round) - place(times[times.length - 1]) > 66)) times.push(round);
   }
   return times;

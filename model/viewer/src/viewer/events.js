@@ -52,7 +52,7 @@ export function told(timeline, moment) {
   const event = timeline.event(moment);
   const time = timeline.unit === "step" ? event.at : (event.at / 1e6).toFixed(3);
   const effects = timeline.effects(moment);
-  // A fault of a real run has no reason, but a result.
+  // For a fault in a real run, show its consequences instead of a reason.
   const isResult = timeline.unit === "us" && /fault|crash/.test(event.kind);
   const { because = [] } = event;
   return [

@@ -212,7 +212,7 @@ export class Lanes {
         const [begin, end] = [gaps[gap], gaps[gap] + width(gaps[gap], gap)];
         const base = isOnLine ? y + 4 : y - tall / 2 - 4;
         const place = (text) => clearPlace(arrows, textWidth(text, 10.5, 600), begin + 7, end - 2, base);
-        // Only the text of a leader is worth a crossing.
+        // Only a leader's label is drawn even if an arrow crosses it.
         const text = texts.find((text) => (state.role === "leader" ? textWidth(text, 10.5, 600) < end - begin - 9 : place(text) !== undefined));
         const group = { class: `rv-bar rv-${state.role} rv-is-${status}` };
         bars.push(svg("g", group, svg("title", {}, state.fields ? name : `${name}: ${role || "follower "}term ${state.term}`), svg("rect", { x: x1, y: y - tall / 2, width: Math.max(x2 - x1 - 1, 1), height: tall, rx: 2 })));
@@ -300,7 +300,7 @@ export class Lanes {
         parts.push(svg("text", { class: "rv-news", x: from, y: y + 21 }, text));
         ends.set(y, from + width + 8);
       } else if (after.commit > before.commit && !this.isDense) {
-        // The side without the message that arrived.
+        // Put the label on the side of the lane where no arrow arrives.
         const message = timeline.messages.get(event.delivered);
         const isBelow = !message || this.ys.get(message.from) < y;
         const isLast = x > axis.right - 20;

@@ -43,7 +43,7 @@ export class Player {
     this.slider.max = length;
     this.slider.value = this.places[this.moment];
     const all = this.timeline.events.map((event, at) => ({ event, moment: at + 1 })).filter(({ event }) => event.mark);
-    // Under load, commits are nothing special.
+    // Under load, there are too many commits to mark.
     const hasFewCommits = all.filter(({ event }) => event.mark === "commit").length <= COMMITS;
     const row = (...kinds) => {
       // Marks need some room. The more important kinds are placed first.

@@ -144,7 +144,7 @@ export class Stage {
     }
     if (tag) {
       const size = textWidth(tag, 11, 700) + 14;
-      // It can be wider than the card, but stays on the stage.
+      // The tag can be wider than the card, but stays on the stage.
       const x = Math.max(width - size - 8, width / 2 + 4 - this.places.get(name).x);
       const rect = svg("rect", { x, y: -9, width: size, height: 18, rx: 9 });
       parts.push(svg("g", { class: "rv-tag" }, rect, svg("text", { x: x + size / 2, y: 4, "font-size": 11, "text-anchor": "middle" }, tag)));
@@ -285,7 +285,7 @@ export class Stage {
     const [width, height] = [textWidth(word, 11, 700) + 12, 18];
     const cards = [...this.places.values()].map((place) => ({ ...place, width: this.size.width + 6, height: this.size.height + 24 }));
     const spot = free(this.path(from, to, 0), 0.5, { width, height }, [...cards, ...this.cuts]);
-    // Without room for the word, the dotted line has to do.
+    // If the label does not fit, only the dotted line shows the fault.
     if (!spot) return null;
     const { x, y } = spot;
     this.cuts.push({ x, y, width, height });

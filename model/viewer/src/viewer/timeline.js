@@ -253,7 +253,7 @@ export class Timeline {
   lasting(moment) {
     const time = this.reading(moment - 1) + this.travelling(moment);
     if (moment <= this.prelude) return time / 5;
-    // A story begins with a look at the cluster.
+    // Playback pauses before the first fault or request, to show the cluster.
     return this.prelude && moment === this.prelude + 1 ? time + READ : time;
   }
 
@@ -271,7 +271,7 @@ export class Timeline {
   travelling(moment) {
     if (this.unit === "step") return TRAVEL;
     const passed = this.time(moment) - this.time(moment - 1);
-    // Heartbeats are a flicker, and load is none.
+    // Heartbeats are shown briefly, and writes under load take no playback time.
     const part = this.isQuiet(moment) ? 0.1 : this.isPassing(moment) ? 0 : 1;
     const flight = Math.min(passed * 0.7, TRAVEL / 4) * part;
     return (passed / 1000 + flight) / this.haste(moment);

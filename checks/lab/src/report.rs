@@ -125,7 +125,7 @@ pub fn story(dir: &Path) -> Result<Stream, Failure> {
         let page = std::fs::read_to_string(dir.join("index.html")).ok()?;
         serde_json::from_str(page.split_once("id=\"data\">")?.1.split_once("</script>")?.0).ok()
     };
-    if let Some(stream) = dir.join(judgements::DELETED).exists().then(in_page).flatten() {
+    if let Some(stream) = dir.join(run::files::DELETED).exists().then(in_page).flatten() {
         return Ok(stream);
     }
     story_and_requests(dir, &judgements::judge(dir)?).map(|(story, _)| story)

@@ -292,7 +292,7 @@ fn failed_expectations_show_the_cluster_state() {
         "expect x = nothing on n1 within 1s",
         "expect y = 1 on all within 1s",
         "expect n1 truncated within 1s",
-        "expect n2 installed within 1s",
+        "expect n2 installed a snapshot within 1s",
         "expect 1 leader change within 1s",
         "expect two leaders at once within 1s",
         "expect leader n2 within 1s",

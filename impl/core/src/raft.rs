@@ -150,7 +150,7 @@ impl Raft {
         effects
     }
 
-    /// Enters the message's term if it is newer, rejects requests from older terms (§5.1), then calls the handler.
+    /// Applies the rules for newer terms, rejects requests from older terms (§5.1), then calls the message's handler.
     ///
     /// Handlers of requests therefore see only the current term, except that a `PreVote` may come from a later one.
     /// Handlers of replies must check the term themselves.

@@ -325,7 +325,7 @@ fn durable_state(wal: &mut disk_thread::Log, config: &Config) -> Result<Durable,
 /// Binds the address for other servers.
 fn open_socket(address: SocketAddr) -> io::Result<UdpSocket> {
     let socket = UdpSocket::bind(address)?;
-    // These buffers hold a burst until the core gets to it. The system may grant less.
+    // Large buffers absorb bursts of datagrams. The operating system may grant less than 4 MiB.
     let _ = socket2::SockRef::from(&socket).set_recv_buffer_size(4 << 20);
     let _ = socket2::SockRef::from(&socket).set_send_buffer_size(4 << 20);
     socket.set_read_timeout(Some(STOP_CHECK_INTERVAL))?;

@@ -38,7 +38,7 @@ impl Lanes {
         }
     }
 
-    /// Returns the word in a slot as a bit set.
+    /// Returns the raw 32 bits at index `at`, or 0 if nothing was stored there.
     #[inline]
     pub fn bits(&self, at: u32) -> u32 {
         self.place(at).load(Ordering::Acquire)

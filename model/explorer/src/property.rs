@@ -34,7 +34,7 @@ pub(crate) struct PropertyList {
     pub always: u32,
     /// True if a property reads pairs of actors.
     pub reads_pairs: bool,
-    /// True if a property reads all actors.
+    /// True if a property reads the states of all actors together, without the network.
     pub reads_all: bool,
     /// True if a property reads whole states.
     pub reads_states: bool,

@@ -30,7 +30,7 @@ use crate::weakening::Weakening;
 #[derive(Clone, Debug)]
 pub struct ServerActor {
     config: Arc<Config>,
-    /// Configuration after a restart.
+    /// Settings after a restart. They equal `config`, unless the world restarts servers with another read mode.
     restart_config: Arc<Config>,
     bounds: Bounds,
     initial_voters: Voters,

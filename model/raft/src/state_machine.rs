@@ -34,7 +34,7 @@ pub struct StateMachine {
     fails: bool,
 }
 
-/// Client, identified by its first command: the server that got it, and its number among that server's proposals.
+/// ID of a client: the server that received the client's first command, and that command's number at the server.
 pub(crate) type Client = (NodeId, u64);
 
 /// Maximum number of open sessions.

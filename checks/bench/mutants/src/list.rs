@@ -26,7 +26,7 @@ const CHECKER_FILES: [&str; 3] = ["rename.rs", "rule.rs", "weaken.rs"];
 /// Operators of conditions.
 const CONDITIONS: [&str; 8] = ["==", "!=", "<", ">", "<=", ">=", "&&", "||"];
 
-/// Number of characters of code before and after a change that the mutant's name includes.
+/// Maximum number of characters on each side of a change that the mutant's name quotes.
 const CONTEXT: usize = 40;
 
 /// A small change of the core.

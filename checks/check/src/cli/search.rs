@@ -77,7 +77,8 @@ pub struct EngineArgs {
     /// Stop after this time, such as 90s or 10m
     #[arg(long, value_name = "TIME", value_parser = duration)]
     pub timeout: Option<Duration>,
-    /// Stop when this much memory is in use, such as 8GiB [default: three quarters of the free memory]
+    /// Memory limit, such as 8GiB. There the search stops, or continues on disk with --spill [default: three quarters
+    /// of the free memory]
     #[arg(long, value_name = "SIZE", value_parser = bytes)]
     pub max_memory: Option<u64>,
 }

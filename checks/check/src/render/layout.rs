@@ -185,8 +185,8 @@ impl Row {
     }
 }
 
-/// Returns how many pixels below its event the short arrow of an undelivered message ends. Such arrows are stacked
-/// below those of delivered messages; `place` is the position in the stack, from 1.
+/// Returns the vertical distance in pixels from an event to the tip of an undelivered message's short arrow. Short arrows
+/// are stacked below those of delivered messages; `place` is 1 for the top one.
 pub(super) fn stub_depth(place: usize) -> i32 {
     8 + 12 * px(place)
 }

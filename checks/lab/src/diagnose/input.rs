@@ -10,7 +10,7 @@ use raftlab_client::client::endpoints;
 
 use super::logs::{Kind, Remark};
 use super::systems::System;
-use crate::run::files::{EventLine, Second};
+use crate::run::files::{DELETED, EventLine, Second};
 use crate::run::metrics;
 use crate::run::read::{self, FileState};
 use crate::run::sample::Sample;
@@ -119,6 +119,8 @@ pub fn directory(dir: &Path) -> Result<Input, Failure> {
         let text = fs::read_to_string(&path).map_err(|error| Failure::at(&path, &error))?;
         input.samples = together(&path, &text)?;
         input.missing.push("samples.jsonl: metrics of every server, scraped at least once per second".into());
+        // The lab explains there why a large run has lost its samples.
+        input.missing.extend(std::fs::read_to_string(dir.join(DELETED)));
     }
     for (name, why) in [
         ("events.jsonl", "events of the servers (/events), with exact times"),

@@ -18,16 +18,13 @@ use crate::report::{Judged, Judgements, Linearizability, Validation};
 use crate::run;
 use crate::run::disk_log;
 use crate::run::fault_windows::FaultKind;
-use crate::run::files::{FaultLine, RunDocument};
+use crate::run::files::{DELETED, FaultLine, RunDocument};
 use raftlab_judge::history::{Action, History, HistoryError};
 use raftlab_judge::journals::{self, IncarnationId, Options, Report};
 use raftlab_judge::linearizable::{self, Limits, Verdict as Order};
 
 /// File with the injected faults, and how often each fired after its injection.
 pub const DECLARED: &str = "declared.json";
-
-/// File that exists if the recordings of a run were deleted. It has the reason.
-pub const DELETED: &str = "deleted.txt";
 
 /// Checks the run in a directory. A missing file is not checked, and the report says so.
 ///

@@ -26,6 +26,9 @@ use super::clock::Moment;
 use super::sample::Role;
 use crate::scenario::Fault;
 
+/// File that exists if the recordings of a run were deleted. It has the reason.
+pub const DELETED: &str = "deleted.txt";
+
 /// Schema of `run.json`.
 pub const SCHEMA: &str = "raftlab-run/1";
 

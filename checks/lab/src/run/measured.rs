@@ -30,7 +30,7 @@ pub struct Sample {
     pub read_p99_us: f64,
     /// Median latency of the leader's latest fsyncs at the end of the window, in microseconds.
     pub fsync_p50_us: f64,
-    /// Cost of a read. `None` if it could not be determined: for real processes, and in windows with writes.
+    /// Message rounds and fsyncs per read. `None` for real processes, and if clients also wrote.
     pub costs: Option<Costs>,
     /// Operations that failed or have an unknown outcome.
     pub failed: u64,
@@ -79,9 +79,9 @@ pub struct Row {
     pub clients: u32,
     /// Successful reads and writes per second.
     pub operations_per_second: Interval,
-    /// Median read latency, in microseconds.
+    /// Median read latency in microseconds, averaged over all measurement windows.
     pub read_p50_us: Interval,
-    /// 99th percentile of the read latency, in microseconds.
+    /// 99th percentile of the read latency in microseconds, averaged over all measurement windows.
     pub read_p99_us: Interval,
     /// Median latency of the leader's latest fsyncs at the end of a window, in microseconds.
     pub fsync_p50_us: Interval,

@@ -258,7 +258,12 @@ fn expect_of(words: &mut Words<'_>, subject: Word<'_>) -> Result<Option<Expected
             Expected::Value { key: name, value, at }
         }
         "truncated" => Expected::Truncated(server()?),
-        "installed" => Expected::Installed(server()?),
+        "installed" => {
+            let server = server()?;
+            // Older scenarios leave out these two words.
+            _ = words.take("a") && words.take("snapshot");
+            Expected::Installed(server)
+        }
         _ => Expected::Down(server()?),
     }))
 }

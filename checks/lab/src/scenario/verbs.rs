@@ -188,7 +188,7 @@ const CONDITIONS: &[(&str, &str)] = &[
     ("5 voters", "the committed configuration has this many voters"),
     ("n1 down", "the process has ended"),
     ("n1 truncated", "the server has removed uncommitted entries that conflict with the leader's log"),
-    ("n1 installed", "the server has installed a snapshot from the leader"),
+    ("n1 installed a snapshot", "the server has installed a snapshot from the leader"),
 ];
 
 impl Verb {

@@ -203,7 +203,7 @@ impl fmt::Display for Expected {
                 }
             }
             Expected::Truncated(server) => write!(f, "{server} truncated"),
-            Expected::Installed(server) => write!(f, "{server} installed"),
+            Expected::Installed(server) => write!(f, "{server} installed a snapshot"),
             Expected::SameLeader => f.write_str("same leader"),
             Expected::LeaderChanges(1) => f.write_str("1 leader change"),
             Expected::LeaderChanges(changes) => write!(f, "{changes} leader changes"),

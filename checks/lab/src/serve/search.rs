@@ -188,6 +188,13 @@ fn on_stage(scenario: &str, setup: Setup) -> Result<Setup, Refused> {
         journals::last_servers(&judgements::journals(dir), &judgements::options(dir)?, running)
     })?;
     if setup.bounds.max_compactions > 0 || servers.iter().any(|server| server.raft.snapshot().is_some()) {
+        if servers.iter().any(|server| server.raft.term().0 > snapshots::TERM_MAX) {
+            let error = format!(
+                "a search with snapshots cannot start after term {}: go back in time",
+                snapshots::TERM_MAX
+            );
+            return Err(Refused { error, line: None });
+        }
         servers = snapshots::in_model_format(&servers);
     }
     Ok(Setup { bounds: bounds(&setup, &servers), start: Arc::from(servers), ..setup })

@@ -10,6 +10,9 @@ use std::sync::Arc;
 use raftlab_core::{Command, Names, NodeId, Snapshot};
 use raftlab_model::{Server, encode_state};
 
+/// Highest term in which a search can start. A snapshot has one byte for each term, and the search needs some more terms.
+pub const TERM_MAX: u64 = 240;
+
 /// Returns the servers with short names for their commands, such as `#1`, and with snapshots in the model's format.
 pub fn in_model_format(servers: &[Server]) -> Vec<Server> {
     let numbers = RefCell::default();

@@ -22,7 +22,7 @@ pub struct UpArgs {
 #[derive(Clone, Debug, Default, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "independent switches")]
 pub struct RunOptions {
-    /// Whether the run is one of several, so that `runs/latest` does not point to it.
+    /// Whether the run is part of a larger command, so that `runs/latest` does not point to it.
     #[arg(skip)]
     pub is_part: bool,
     /// Whether to save the servers' metrics pages and logs: see [`Samples::Scrapes`](crate::cluster::recording::Samples).

@@ -22,7 +22,7 @@ use crate::cluster::processes::hashicorp::{self, Hashicorp};
 use crate::cluster::processes::outside;
 use crate::cluster::recording::{JOURNALS, Samples, Settings};
 use crate::play::end::Ended;
-use crate::report::judgements::DELETED;
+use crate::run::files::DELETED;
 use crate::run::narrator::Where;
 use crate::run::seed::draw_seed;
 use crate::scenario::{Command, Scenario};

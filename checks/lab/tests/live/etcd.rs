@@ -64,8 +64,8 @@ fn a_drill_on_etcd_leaves_enough_files_for_a_diagnosis() {
         let home = fresh_dir("etcd-drill");
         let drill = run_lab(&home, &["drill", "7", "--on", "etcd", "--seed", "1", "--dir", "incident"]);
         assert!(drill.status.success(), "{}", all_output(&drill));
-        let diagnosis = all_output(&run_lab(&home, &["diagnose", "incident", "-w", "simple"]));
-        assert!(diagnosis.contains("other-cluster"), "{diagnosis}");
+        let diagnosis = all_output(&run_lab(&home, &["diagnose", "incident"]));
+        assert!(diagnosis.contains("DIAGNOSIS other-cluster"), "{diagnosis}");
     }
 }
 

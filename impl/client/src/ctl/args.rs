@@ -109,7 +109,7 @@ pub enum Command {
     Man,
 }
 
-/// Choice whether to send commands in a session, which makes retries safe.
+/// Whether to send commands in a session, which makes retries safe.
 #[derive(Debug, Args)]
 pub struct SessionArgs {
     /// Send the command without a session: it is not retried if it may have taken effect

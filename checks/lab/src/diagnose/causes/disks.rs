@@ -372,7 +372,7 @@ fn slow_servers(facts: &Facts) -> Vec<String> {
     facts.disks.iter().filter(|disk| !disk.slow.is_empty()).map(|disk| disk.server.clone()).collect()
 }
 
-/// Describes the slow disks, if a majority had one.
+/// Names the servers with slow disks, if they are a majority and at least two.
 pub fn slow_majority(facts: &Facts) -> Option<String> {
     let slow = slow_servers(facts);
     (slow.len() >= facts.majority().max(2)).then(|| format!("the disks of {} were slow", slow.join(", ")))

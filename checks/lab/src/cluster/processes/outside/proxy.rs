@@ -56,7 +56,8 @@ pub fn listen<S: System>(
     let listener = std::net::TcpListener::bind(at)
         .and_then(|listener| listener.set_nonblocking(true).map(|()| listener))
         .and_then(TcpListener::from_std);
-    let listener = listener.map_err(|error| Failure::io(format!("listening on {at}: {error}")))?;
+    let listener =
+        listener.map_err(|error| Failure::io(format!("a proxy cannot listen on {at}: {error}")))?;
     let processes = Arc::clone(processes);
     tokio::spawn(async move {
         loop {

@@ -87,12 +87,12 @@ pub enum WriteOut {
 /// Use of colors.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub enum Color {
-    /// Only on a terminal.
+    /// Use colors only on a terminal.
     #[default]
     Auto,
-    /// Always.
+    /// Always use colors.
     Always,
-    /// Never.
+    /// Never use colors.
     Never,
 }
 
@@ -119,7 +119,7 @@ pub enum Command {
     Bench(BenchArgs),
     /// Print a shell completion script
     Completions {
-        /// Shell
+        /// Shell to print completions for
         shell: clap_complete::Shell,
     },
     /// Print the manual page
@@ -221,7 +221,7 @@ pub struct FeatureArgs {
 /// Durability of writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum DiskArg {
-    /// Immediately.
+    /// Writes are durable immediately.
     Atomic,
     /// After a separate sync step; a crash before it can lose writes.
     Buffered,

@@ -126,7 +126,7 @@ pub enum Verb {
     Ctl(Passed),
     /// Print a completion script for a shell
     Completions {
-        /// Shell
+        /// Shell to print completions for
         shell: clap_complete::Shell,
     },
     /// Print the manual page

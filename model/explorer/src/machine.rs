@@ -66,7 +66,8 @@ pub(crate) trait Code: Sync {
     /// Returns whether an actor in state `local` ignores the message `envelope`, now and forever.
     fn is_dead(&self, local: u32, envelope: u32) -> bool;
 
-    /// Returns the global state after an effect, or [`NOT_AFFORDABLE`] if a budget is used up.
+    /// Applies a step's effect to the part of a state that belongs to no actor: used budgets and history. Returns the
+    /// new part's number, or [`NOT_AFFORDABLE`] if the step would exceed a budget.
     fn apply_effect(&self, global: u32, effect: u32) -> u32;
 
     /// Returns whether the budgets in state `global` allow one more action with this cause. True if `cause` is `None`.

@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use crate::list::Mutant;
 
-/// Maximum number of states with a mutant, relative to the correct core. A search that exceeds it is INCOMPLETE.
+/// Factor by which a mutant may have more states than the correct core, plus 10,000. A larger search is INCOMPLETE.
 const MAX_GROWTH: u64 = 4;
 
 /// Maximum duration of a search with a mutant, relative to the correct core. Then it is killed.

@@ -25,7 +25,7 @@ pub struct Narrator {
     told: Mutex<Configurations>,
 }
 
-/// Configurations in the order in which they were printed, and the latest one that each server reported.
+/// Member lists that were printed so far, in order, and the position of the one that each server reported last.
 #[derive(Debug, Default)]
 struct Configurations {
     all: Vec<String>,

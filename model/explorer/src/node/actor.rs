@@ -120,7 +120,7 @@ pub(super) fn renamed_event<N: Node>(event: &EventOf<N>, by: &Permutation) -> Ev
 /// One element of a node's history ([`Past`]): an event, or a renaming of all nodes.
 enum Step<N: Node> {
     Event(EventOf<N>),
-    /// A renaming of all nodes, for symmetry reduction. It also applies to all earlier events.
+    /// All nodes were renamed here, for symmetry reduction. Earlier events are stored with the old names.
     Renaming(Permutation),
 }
 

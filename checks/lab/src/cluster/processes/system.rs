@@ -120,11 +120,11 @@ pub trait System: fmt::Debug + Send + Sync + Sized + 'static {
     /// Requests a membership change or a transfer of leadership.
     fn change(processes: &Processes<Self>, proposal: Proposal) -> impl Future<Output = Answer> + Send;
 
-    /// Injects a fault that depends on the system, or removes all faults.
+    /// Injects a fault in the way that this system (raftlab, etcd or hashicorp/raft) needs, or removes all faults.
     ///
     /// # Errors
     ///
-    /// If the fault had no effect, or this system cannot have it.
+    /// If the fault cannot be injected, such as a pause of a stopped server, or this system does not support it.
     fn inject(
         processes: &Arc<Processes<Self>>,
         injection: Injection,

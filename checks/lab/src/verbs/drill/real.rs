@@ -66,7 +66,7 @@ fn capture(script: &str, args: &DrillArgs, dir: &Path, common: &Common) -> Resul
     let ended = run::run_silently(&file.to_string_lossy(), &args, common);
     fs::remove_file(file).map_err(failed)?;
     ended?;
-    // Ignore the verdict, which needs journals and samples. Check only that the incident happened as scripted.
+    // The verdict needs journals, which a drill does not record. Check only that the incident happened as scripted.
     let document = fs::read(answer.join("scenario.json")).map_err(failed)?;
     let ScenarioDocument { faults, expectations, stopped, .. } =
         serde_json::from_slice(&document).map_err(|error| Failure::internal(error.to_string()))?;

@@ -12,7 +12,7 @@ const ROUNDS_MAX: usize = 16;
 /// Times of the writes that are known to have taken effect. They show by when a value is certainly overwritten.
 #[derive(Debug)]
 pub struct Overwrites {
-    /// Starts of the required writes, in ascending order.
+    /// Start times of the writes that are known to have taken effect (the required writes), in ascending order.
     starts: Vec<u64>,
     /// Earliest end of the required writes from each position in `starts` on.
     ends: Vec<u64>,

@@ -146,6 +146,10 @@ pub fn validation(report: Report) -> Validation {
 }
 
 /// Checks the clients' history, if there is one.
+///
+/// # Panics
+///
+/// If the verdict contradicts the exit code of the check, which would be a bug.
 pub fn linearizability(path: &Path) -> Option<Linearizability> {
     if !path.exists() {
         return None;

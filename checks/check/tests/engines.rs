@@ -46,7 +46,9 @@ fn explorer_and_stateright_agree() {
             assert_eq!(taken(&full), taken(expected), "{bounds}");
             let reduced = searched(scope, &plan);
             assert_eq!(found(&reduced), found(expected), "{bounds}");
-            assert!(reduced.progress.states < expected.progress.states, "{bounds}: symmetry reduces nothing");
+            // A voter and a server that has yet to join are not interchangeable.
+            let is_symmetric = !bounds.starts_with("2 servers · 1 initial voters");
+            assert_eq!(reduced.progress.states < expected.progress.states, is_symmetric, "{bounds}");
             let prints = searched(scope, &Plan { mode: Mode::Fingerprints { seed: 1 }, ..plan });
             assert_eq!(found(&prints), found(expected), "{bounds}");
         }

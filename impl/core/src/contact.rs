@@ -9,7 +9,7 @@
 //! **Rule.** Each feature is optional ([`Features`](crate::Features)):
 //!
 //! - *Pre-vote*: before it raises its term, a server asks the others whether they *would* vote for it. A server that
-//!   hears from a leader says no. Asking changes nothing on either side: no term, no vote, no timer.
+//!   hears from a leader says no. The server that answers changes nothing: no term, no vote, no timer.
 //! - *Vote disregarding*: a server that hears from a leader ignores `RequestVote`, including its term.
 //! - *Check-quorum*: a leader that has not heard from a majority for an election timeout steps down. Otherwise, with
 //!   one of the other two features, followers that still hear from it would never let another server replace it.

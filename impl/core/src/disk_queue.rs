@@ -34,7 +34,7 @@ pub struct DiskQueue {
 impl DiskQueue {
     /// Takes the effects of a step. Returns them if they may happen now, and keeps them otherwise.
     ///
-    /// Take [`Effects::take_at_once`] and the public fields first: this queue does not return them.
+    /// Take [`Effects::take_at_once`] and the public fields first: here, they would wait for the disk, or be lost.
     pub fn release_or_keep(&mut self, effects: Effects) -> Outbox {
         if !effects.waits_for_disk() {
             let Ok(outbox) = effects.persist(|_| Ok::<(), Infallible>(()));

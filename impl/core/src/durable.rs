@@ -21,7 +21,7 @@ pub struct Durable {
     pub snapshot: Option<Arc<Snapshot>>,
     /// Log entries after the snapshot.
     pub log: Log,
-    /// Longest time for which this server may still have to elect no other leader after a restart, as promised for a
+    /// With leases: how long this server must refuse votes after a restart, as promised for a
     /// leader's lease (dissertation 6.4.1). 0 if it never made such a promise.
     pub promise: Span,
 }

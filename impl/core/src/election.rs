@@ -88,8 +88,8 @@ impl Raft {
 
     /// Returns whether a majority has voted for this candidate, and its own vote is on its disk.
     ///
-    /// The term is in the same record as the vote, so a leader's term is always on its own disk. This holds even for a
-    /// server that is being removed, whose own vote does not count (dissertation 4.2.2).
+    /// A leader's term must be on its disk, and term and vote are written together. So a candidate waits for its own vote
+    /// even if that vote does not count, because the server is being removed (dissertation 4.2.2).
     fn has_won(&self) -> bool {
         matches!(&self.role, Role::Candidate { votes } if votes.contains(&self.id()) && self.is_majority(votes))
     }
@@ -127,8 +127,8 @@ impl Raft {
     /// Handles `RequestVote` in the current term: grants the vote to the first candidate whose log is up-to-date
     /// (Figure 2).
     ///
-    /// This server does not check its configuration first. According to it, the candidate or this server itself may not
-    /// be a voter, but the candidate's log may have a later configuration (dissertation 4.1).
+    /// This server does not check whether it or the candidate is a voter, because its own list of members may be outdated
+    /// (dissertation 4.1). That is the rule `NonVotersVote`.
     pub(crate) fn handle_request_vote(&mut self, candidate: NodeId, last: LogId, effects: &mut Effects) {
         let may_vote = guard!(self, OneVotePerTerm, self.voted_for.is_none_or(|vote| vote == candidate));
         let granted = rule!(self, NonVotersVote, may_vote && self.is_candidate_up_to_date(last));

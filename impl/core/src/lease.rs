@@ -22,9 +22,9 @@
 //!
 //! **Settings may differ** between servers, for instance during a rolling restart. A server without leases promises 0.
 //! The longest promise is written to disk before it is made, so a restarted server keeps it, whatever its settings are
-//! now. While an earlier, longer promise is in force, the server promises 0. After that it writes the shorter one. For
-//! example, n3 promised 3 s and restarts with an election timeout of 1 s. For 3 s it grants no vote, starts no
-//! election, and promises 0. From then on it promises 1 s.
+//! now. Until a longer promise from before the restart has expired, the server makes no new promise. For example, n3
+//! promised 3 s and restarts with an election timeout of 1 s. For 3 s it grants no vote, starts no election, and
+//! promises 0. Then it writes 1 s to its disk, and promises that.
 //!
 //! **Caveat.** A paused leader must notice that its lease has expired. So its clock must continue to run during the
 //! pause, and the host must read the time for [`Raft::step`] afterwards.
@@ -46,8 +46,8 @@ impl Raft {
     /// Extends the lease after a round of heartbeats that was sent at `sent`. A majority has promised to elect no other
     /// leader for `promised`.
     ///
-    /// A follower's promise may be longer than the leader's own setting. The excess is not used, because the configured
-    /// drift is the maximum for the leader's own setting only.
+    /// A follower's promise may be longer than the leader's own setting. The excess is not used: the configured drift
+    /// limits the error of clocks only for as long as the leader's own setting.
     pub(crate) fn extend_lease(&mut self, sent: Time, promised: Span) {
         let Some(lease) = self.config.lease() else { return };
         let promised = rule!(self, LeaseAsPromised, promised).min(lease.promise);

@@ -78,7 +78,9 @@
 //! - *Pipelining* (D 10.2.2). nextIndex advances only when a follower acknowledges entries. Until then, each
 //!   message starts with the first unacknowledged entry.
 //! - *Retries of `RequestVote` and `TimeoutNow`*. If a vote request is lost, the next election timeout starts a new
-//!   election. If `TimeoutNow` is lost, the leadership transfer times out.
+//!   election. No timer sends `TimeoutNow` again, so a lost one can make the leadership transfer time out.
+//! - *Numbered pre-votes*. A delayed pre-vote from an earlier attempt in the same term still counts. That can cost an
+//!   unnecessary election.
 //! - *Catch-up rounds* (D 4.2.1). A learner becomes a voter only when it has every committed entry. On a slow link and
 //!   under constant load, that can take many attempts.
 //! - *Snapshots from followers* (D 5). Only the leader sends its snapshot, and always all of it.

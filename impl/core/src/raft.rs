@@ -1,13 +1,16 @@
 //! One server: its state, and the step that turns an input into effects.
 //!
-//! **Start here.** [`Raft`] has the fields of Figure 2 ("State") except lastApplied, which the host keeps. [`Role`] has
-//! what exists only in one role, and [`Raft::step`] sends each input to its handler. Messages pass through `receive`
-//! first, which applies the rule about terms that Figure 2 lists under "All Servers". Handlers are in the modules named
-//! after their subject.
+//! **Start here.** Figure 2 is the Raft paper's summary on one page. [`Raft`] has the fields that it lists under "State",
+//! and [`Role`] has those that exist only in one role. [`Raft::step`] sends each input to its handler. Messages pass
+//! through `receive` first, which applies the rule about terms that Figure 2 lists under "All Servers". Handlers are in
+//! the modules named after their subject.
+//!
+//! The *host* is the program around this crate. It owns disk, network and timers, and it remembers the last entry that it
+//! has executed (lastApplied in Figure 2).
 //!
 //! **How to read the macros.** `guard!(self, Name, x)` and `rule!(self, Name, x)` mean `x`. The name says which rule of
-//! Raft `x` upholds, so that a model checker can disable it. A line without `x` does nothing: it marks a place where a
-//! wrong implementation does something.
+//! Raft `x` upholds, so that a model checker can replace `x` with a bug. Ignore the arguments in `Name(…)`: only that bug
+//! uses them. `rule!(self, Name)` does nothing, and marks a place where the checker can insert a bug.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::sync::Arc;
@@ -39,7 +42,7 @@ pub struct Raft {
     /// commitIndex: the last entry that this server knows to be committed. Committed entries are never lost or changed,
     /// so the state machine may apply them.
     pub(crate) commit: Index,
-    /// Longest time for which this server may have promised to elect no other leader, or 0 (`lease.rs`).
+    /// With leases: how long this server refuses votes after a leader's last message, or after a restart (`lease.rs`).
     pub(crate) promise: Span,
     pub(crate) role: Role,
 }
@@ -61,8 +64,8 @@ pub enum Role {
     Follower {
         /// Leader of the current term, if the follower has heard from it.
         leader: Option<NodeId>,
-        /// True if a leader was heard from within the minimum election timeout, or a promise still binds this server.
-        /// Always false unless pre-vote, vote disregarding or leases need it.
+        /// True while this follower assumes that a leader is alive: it has heard from one within the minimum election
+        /// timeout, or has promised to wait. Only optional features set it (`contact.rs`, `lease.rs`).
         in_contact: bool,
     },
     /// Asks whether it would win an election (dissertation 9.6). Its term and its vote stay as they are.
@@ -77,9 +80,10 @@ pub enum Role {
     },
     /// Replicates its log to all other servers.
     Leader {
-        /// matchIndex of the leader itself: the last entry of its term that is on its own disk, or 0.
+        /// Last entry of the leader's term that is on its own disk, or 0. It counts like a follower's matchIndex.
         own_match: Index,
-        /// nextIndex and matchIndex of every other server.
+        /// For each follower: the next entry to send (nextIndex), and the last entry that it is known to share with the
+        /// leader (matchIndex).
         peers: BTreeMap<NodeId, Progress>,
         /// Follower replies and disk progress, from which check-quorum decides whether this leader steps down.
         quorum: QuorumCheck,
@@ -336,8 +340,10 @@ impl Raft {
 }
 
 impl fmt::Display for Raft {
-    /// Prints server and term, role and commitIndex, the log, and the state of the role:
-    /// `n1@2 L 1 [1@1 2@2=a1] disk=2 n2=1/3 n3=0/2`.
+    /// Prints the state in one line: `n1@2 L 1 [1@1 2@2=a1] disk=2 n2=1/3 n3=0/2`.
+    ///
+    /// Here n1 leads term 2 with commitIndex 1. Its entry 2 holds the command `a1`, and is on its disk. For n2, it has
+    /// matchIndex 1 and nextIndex 3.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}@{} ", self.id(), self.term)?;
         match &self.role {

@@ -108,8 +108,7 @@ impl Raft {
 
     /// Sends a round of heartbeats for all waiting reads, unless an earlier round is still open.
     ///
-    /// A round that renews a lease may start before the leader can answer reads. Then the reads wait for the next
-    /// round.
+    /// Until an entry of this term is committed, a round only renews the lease, and reads wait for the next one.
     pub(crate) fn begin_round(&mut self, effects: &mut Effects) {
         let (knows_commit, index) = (self.knows_commit(), self.commit);
         let round = rule!(self, NewRoundForEachRead, self.round().next());

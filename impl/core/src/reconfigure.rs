@@ -1,4 +1,4 @@
-//! Membership changes, one server at a time (§6; dissertation 4.1 to 4.3).
+//! Membership changes, one server at a time (§6; dissertation 4.1, 4.2).
 //!
 //! **Problem.** Servers learn of a new configuration at different times. Until all have, some count majorities of the
 //! old one and some of the new one. If these do not overlap, one term can have two leaders.

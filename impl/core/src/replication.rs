@@ -205,7 +205,7 @@ impl Raft {
     /// An entry from an earlier term is never committed by counting replicas: a later leader could still overwrite it
     /// (§5.4.2, Figure 8). It is committed together with the first entry of the current term after it.
     ///
-    /// It is enough to look at the highest such entry: if that is from an earlier term, so are all entries before it.
+    /// Only the highest entry that a majority has stored needs a look: if it is from an earlier term, so are all before it.
     pub(crate) fn advance_commit(&mut self, effects: &mut Effects) {
         let quorum_index = rule!(self, MajorityCommits, self.quorum_index());
         let is_current_term = self.log.term_at(quorum_index) == Some(self.term);
@@ -302,8 +302,8 @@ impl Raft {
     /// Returns those of the received `entries` that the log lacks: all from the first missing or conflicting one. Also
     /// returns the index after which they belong.
     ///
-    /// Returns `None` if the log has all of them. Any entries after them stay in the log: this message may be delayed,
-    /// and older than they are (§5.3).
+    /// Returns `None` if the log has all of them. Nothing is truncated without a conflict, because a delayed message
+    /// must not delete newer entries (§5.3).
     fn new_entries<'a>(&self, prev: Index, entries: &'a [Entry]) -> Option<(Index, &'a [Entry])> {
         let count = entries.iter().take_while(|entry| self.matches(entry.id)).count();
         let (known, new) = entries.split_at(count);

@@ -30,7 +30,7 @@
 //! **Expiry.** The number of sessions is limited. When the table is full, a new session replaces an old one:
 //!
 //! - If sessions that never executed a command fill half of the table, the oldest of them expires. So a client that
-//!   only opens sessions never gets more than half of the table.
+//!   only opens sessions can push out the sessions of others only until it has half of the table.
 //! - Otherwise the least recently used session expires. "Recently" refers to log indexes, not to a clock, which would
 //!   differ between servers.
 //!

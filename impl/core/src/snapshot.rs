@@ -9,17 +9,18 @@
 //! index and term of the last entry that it covers, for `prev` and for elections, and the configuration as of that
 //! entry.
 //!
-//! **Example.** n1 has compacted its log up to entry 100. n3 returns with 80 entries, and nextIndex goes back to 81. n1
-//! sends its snapshot in chunks, and n3 answers each with the number of bytes that it has. After the last chunk, n3
-//! replaces its log and its state machine, and continues with entry 101.
+//! **Example.** n1 has compacted its log up to entry 100. n3 returns with 80 entries, so it needs entries that n1 no
+//! longer has. n1 sends its snapshot in chunks, and n3 answers each with the number of bytes that it has. After the last
+//! chunk, n3 replaces its log and its state machine, and continues with entry 101.
 //!
 //! A lost message does not end a transfer. As long as the snapshot covers a follower's nextIndex, the retry timer sends
 //! the next missing chunk. A restarted follower replies that it has 0 bytes, and gets the first chunk again.
 //!
 //! **Caveats.** An incomplete snapshot is only in memory. It must come from one leader, because two servers may write
 //! the same state as different bytes. A leader that compacts its log again during a transfer starts over with the new
-//! snapshot, so its host should wait while a follower's nextIndex is compacted, up to a limit. What clients' sessions need
-//! (dissertation 6.3) must be in the state machine's own bytes.
+//! snapshot, so its host should wait while a follower's nextIndex is compacted, up to a limit. A transfer also starts
+//! over if the follower compacts its own log, or receives a delayed first chunk of an older snapshot. Clients' sessions
+//! (dissertation 6.3) must be part of the state machine's own bytes.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;

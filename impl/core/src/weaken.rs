@@ -148,7 +148,8 @@ impl Raft {
         }
     }
 
-    /// Returns all `entries` if the log differs from the message in any way. They then replace everything after `prev`.
+    /// The bug: returns all `entries` if the log differs from the message in any way, even if it is only longer. They then
+    /// replace everything after `prev`.
     pub(crate) fn all_entries_if_log_differs<'a>(
         &self,
         prev: Index,

@@ -236,7 +236,7 @@ fn read_link(mut file: &File, at: u32) -> io::Result<(u32, u32)> {
 }
 
 impl Cursor {
-    /// Marks the reserved number as assigned.
+    /// Marks the state number that [`Records::reserve`] returned as used, so that the next call returns a new one.
     #[inline]
     pub fn advance(&mut self) {
         self.next += 1;

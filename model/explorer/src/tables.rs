@@ -76,7 +76,7 @@ impl Machine<'_> {
         Ok(())
     }
 
-    /// Recreates one entry under its old number.
+    /// Recreates one table entry from a checkpoint, under its old number.
     fn recreate(&self, creation: Creation) -> Result<(), String> {
         match creation {
             Creation::Local(at, key, origin) => {

@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 struct Choice {
     /// Number of the active mutant, or 0 for the original core.
     active: usize,
-    /// File for the numbers of the mutants that would make a difference. `None` if they are not recorded.
+    /// File that lists the mutants whose code would give another result in this run. `None` if they are not recorded.
     differing: Option<String>,
 }
 

@@ -78,8 +78,8 @@ pub enum InputError {
         /// Description of the contradiction.
         what: &'static str,
     },
-    /// A server recorded an invalid configuration.
-    #[error("{file} records an invalid configuration: {error}")]
+    /// A server recorded invalid settings.
+    #[error("{file} records that its server started with invalid settings: {error}")]
     InvalidConfig {
         /// Name of the journal.
         file: String,

@@ -5,7 +5,7 @@
  * of another model checker. Bounds are macros:
  *
  *   -DTERMS=3             the last term in which an election may start
- *   -DTIMEOUTS=3          election time-outs in all; absent: no limit but the terms
+ *   -DTIMEOUTS=3          election timeouts in all; absent: no limit but the terms
  *   -DPROPOSALS=1         client proposals in all
  *   -DNO_OWN_TERM_CHECK   a leader commits by counting replicas whatever the entry's term (Figure 8)
  *   -DONE_STEP            an event is one transition: a larger program, in which breadth-first finds the fewest events

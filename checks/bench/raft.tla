@@ -33,14 +33,14 @@ CONSTANTS
     Server,        \* the servers, all voters
     Nobody,        \* no server
     Terms,         \* the last term in which an election may start
-    Timeouts,      \* election time-outs in all; 0: no limit but the terms
+    Timeouts,      \* election timeouts in all; 0: no limit but the terms
     Proposals,     \* client proposals in all
     OwnTermCheck   \* FALSE: a leader commits whatever the entry's term (Figure 8)
 
 VARIABLES
     server,        \* the state of each server
     messages,      \* every message that was sent and can still act
-    timeouts       \* time-outs so far, if they are limited
+    timeouts       \* timeouts so far, if they are limited
 
 vars == <<server, messages, timeouts>>
 

@@ -8,7 +8,7 @@ Usage: spin.sh [--terms T [--timeouts E] [--proposals P]] [--search depth|compac
                [--memory MB] [--without-own-term-check]
 
   --terms T       the last term in which an election may start, 1 to 5; T + P is 5 at most
-  --timeouts E    election time-outs in all; no limit but the terms if absent
+  --timeouts E    election timeouts in total; if absent, only the terms limit them
   --proposals P   client proposals in all; 0 if absent
   --search        depth    depth first, whole states: exact, and Spin's fastest (the default)
                   compact  depth first, hash-compacted (-DHC4): fewer bytes, and states are missed

@@ -9,7 +9,7 @@ Usage: tlc.sh --jar tla2tools.jar [--terms T [--timeouts E] [--proposals P]] [--
 
   --jar FILE      the TLA+ tools: tla2tools.jar of their releases
   --terms T       the last term in which an election may start
-  --timeouts E    election time-outs in all; no limit but the terms if absent
+  --timeouts E    election timeouts in total; if absent, only the terms limit them
   --proposals P   client proposals in all; 0 if absent
   --workers N     TLC's threads; 1 if absent
   --memory MB     Java's heap; 4096 if absent

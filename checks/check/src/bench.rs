@@ -34,7 +34,7 @@ pub struct Subject {
     /// Explores the model with stateright. Returns `None` if that engine cannot count all states.
     stateright: ByStateright,
     /// Explores the model with the explorer, which is told what part of the state each property reads.
-    told: ByExplorer,
+    annotated: ByExplorer,
     /// Like `told`, but without hints about what the properties read. `None` if this is not measured.
     plain: Option<ByExplorer>,
     has_symmetry: bool,
@@ -185,7 +185,7 @@ impl Subject {
             Way::Stateright(engine) => return Ok((self.stateright)(*engine)),
             Way::Explorer(asked) => match &self.plain {
                 Some(plain) if !asked.knows_reads => plain(asked),
-                _ => (self.told)(asked),
+                _ => (self.annotated)(asked),
             },
         };
         counts.map(Some).map_err(|error| BenchError::Search(self.name, error))

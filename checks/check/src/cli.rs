@@ -5,7 +5,6 @@ mod reads;
 mod search;
 
 use std::path::PathBuf;
-use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use raftlab_core::Features;
@@ -499,19 +498,6 @@ impl FeatureArgs {
 
 fn flag(name: &str, value: Option<impl std::fmt::Display>) -> String {
     value.map_or(String::new(), |value| format!(" --{name} {value}"))
-}
-
-/// Parses `90s`, `10m`, `2h`, or a plain number of seconds.
-fn duration(text: &str) -> Result<Duration, String> {
-    let digits = text.trim_end_matches(char::is_alphabetic);
-    let seconds = match &text[digits.len()..] {
-        "" | "s" => 1,
-        "m" => 60,
-        "h" => 3600,
-        unit => return Err(format!("`{unit}` is not a unit of time; use s, m or h")),
-    };
-    let count: u64 = digits.parse().map_err(|_| format!("`{text}` is not a time such as 90s or 10m"))?;
-    count.checked_mul(seconds).map(Duration::from_secs).ok_or_else(|| format!("`{text}` is too long"))
 }
 
 /// Parses `512MiB`, `8GiB`, or a plain number of bytes.

@@ -21,7 +21,6 @@ pub mod cli;
 pub mod commands;
 pub mod console;
 pub mod failure;
-pub mod format;
 pub mod gallery;
 pub mod index;
 pub mod memory;

@@ -5,10 +5,10 @@ mod reach;
 use std::fmt::Write as _;
 
 use raftlab_model::{Bounds, Check, NO_GROWTH};
+use raftlab_units::format::{grouped, size};
 use serde::Serialize;
 
 use crate::console::{self, Console, fit, wrap_list, wrap_words};
-use crate::format::{grouped, size};
 use crate::search::{Coverage, Engine, Level, Limit, Outcome, Plan};
 use crate::verdict::Verdict;
 

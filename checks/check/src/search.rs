@@ -12,9 +12,9 @@ use std::time::Duration;
 
 use raftlab_explorer::{Cluster, Distribution, Mode, Spilled};
 use raftlab_model::{Action, Bounds, Kind, NO_GROWTH, Property, RaftModel, Setup, World};
+use raftlab_units::format::grouped;
 use tracing::{info, info_span};
 
-use crate::format::grouped;
 use crate::story::Story;
 use crate::verdict::Verdict;
 

@@ -4,7 +4,6 @@ mod catalogue;
 mod command;
 mod console;
 mod engines;
-mod format;
 mod gallery;
 mod readme;
 mod reads;

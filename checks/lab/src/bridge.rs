@@ -23,7 +23,7 @@
 //! |---|---|
 //! | `stepped_node.rs`, `events.rs` | one real node, and how the model's events happen to it |
 //! | `translation.rs` | converts the messages and states of real nodes to those of the model |
-//! | `lies.rs` | host bugs around a real node, and those that are impossible there |
+//! | `host_bugs.rs` | host bugs around a real node, and those that are impossible there |
 //! | `replay.rs` | one replay, and the properties that it violates |
 //! | `render.rs` | both replays side by side, for people |
 //!
@@ -33,7 +33,7 @@
 //! another leader for a while), which ends when the server's clock says so.
 
 mod events;
-pub(crate) mod lies;
+pub(crate) mod host_bugs;
 mod render;
 mod replay;
 mod stepped_node;
@@ -45,7 +45,7 @@ use raftlab_check::verdict::exit;
 use raftlab_model::{Property, Setup, Weakening};
 use serde::Serialize;
 
-pub use self::lies::Irreproducible;
+pub use self::host_bugs::Irreproducible;
 pub use self::replay::{Replay, ReplayedStep, StepReason, Violation};
 
 /// Directory of the traces that `--from all` replays.
@@ -103,7 +103,7 @@ pub fn bridge(trace: &Trace) -> Result<BridgedTrace, TraceError> {
         property: word("violates", "  "),
         outcome,
     };
-    if let Some(why) = lies::irreproducible(setup.weakening) {
+    if let Some(why) = host_bugs::irreproducible(setup.weakening) {
         return Ok(bridged(Outcome::Irreproducible(why)));
     }
     let properties = properties(&setup);

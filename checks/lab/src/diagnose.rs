@@ -13,7 +13,7 @@
 //! | `disks.rs`, `network.rs`, `clocks.rs`, `members.rs`, `replication.rs` | disks, links, clocks, configurations, lagging followers |
 //! | `facts.rs` | everything above, derived once |
 //! | `harm.rs`, `symptoms.rs` | the impact on users and operators; measured symptoms |
-//! | `causes.rs`, `argument.rs` | the known causes; how evidence is weighed |
+//! | `causes.rs`, `argument.rs`, `weight.rs` | the known causes; how evidence is weighed |
 //! | `alerts.rs` | the same causes as alerts for Prometheus |
 //! | `document.rs`, `text.rs` | output as JSON and as text |
 //!
@@ -22,7 +22,7 @@
 //!
 //! # Weights
 //!
-//! Each piece of evidence has one of three weights ([`argument`]). Weights are not probabilities: there are no statistics of
+//! Each piece of evidence has one of three weights ([`weight`]). Weights are not probabilities: there are no statistics of
 //! incidents behind them. A cause is named if the evidence for it outweighs the evidence against it by one decisive piece.
 //! Several causes can be named. If something is wrong and no cause is named, the output lists the data that would help.
 
@@ -50,6 +50,7 @@ mod series;
 mod symptoms;
 mod systems;
 mod text;
+pub mod weight;
 
 use std::net::SocketAddr;
 use std::path::Path;

@@ -9,7 +9,7 @@ use raftlab_check::failure::Failure;
 
 use crate::cluster::Cluster;
 use crate::run::files::Outcome;
-use crate::scenario::{Command, Expect, Expected, Scenario, Word};
+use crate::scenario::{Command, Expect, Expected, ExpectedOutcome, Scenario};
 
 /// Progress of a scenario.
 #[derive(Debug, Default)]
@@ -60,11 +60,13 @@ pub async fn play(cluster: &Cluster, scenario: &Scenario, progress: &mut Progres
 fn report(cluster: &Cluster, expected: &Expect, outcome: &Outcome) {
     let Outcome { holds, after_ms, evidence, differs, .. } = outcome;
     let told: Option<String> = match &expected.what {
-        Expected::Outcome { outcome: Word::Done, .. } => Some("the client was told that it succeeded".into()),
-        Expected::Outcome { outcome: Word::Unknown, .. } => {
+        Expected::Outcome { outcome: ExpectedOutcome::Done, .. } => {
+            Some("the client was told that it succeeded".into())
+        }
+        Expected::Outcome { outcome: ExpectedOutcome::Unknown, .. } => {
             Some("the client got no answer, and cannot know the outcome".into())
         }
-        Expected::Outcome { name, outcome: Word::Failed } => {
+        Expected::Outcome { name, outcome: ExpectedOutcome::Failed } => {
             cluster.run.workload.reason(name).map(|reason| format!("it failed: {reason}"))
         }
         _ => None,

@@ -19,8 +19,8 @@ use clap::Args;
 use raftlab_check::cli::Common;
 use raftlab_check::console::{Console, fit, wrap_list, wrap_words};
 use raftlab_check::failure::Failure;
-use raftlab_check::format::grouped;
 use raftlab_check::verdict::{Verdict, exit};
+use raftlab_units::format::grouped;
 use rayon::prelude::*;
 
 use self::judge::Finding;
@@ -43,7 +43,7 @@ pub struct RandomArgs {
     #[arg(long, value_name = "N", default_value_t = 200, value_parser = clap::value_parser!(u64).range(1..))]
     pub seeds: u64,
     /// Duration of the faults in each run, in virtual time
-    #[arg(long = "for", value_name = "TIME", default_value = "20s", value_parser = raftlab_node::units::duration)]
+    #[arg(long = "for", value_name = "TIME", default_value = "20s", value_parser = raftlab_units::duration)]
     pub lasts: Duration,
     /// Run only the i-th of n parts of the seeds
     #[arg(long, value_name = "I/N", value_parser = shard)]

@@ -22,7 +22,7 @@
 
 mod captured;
 mod configurations;
-mod document;
+pub(crate) mod document;
 mod failovers;
 pub mod findings;
 mod followed;
@@ -39,12 +39,11 @@ use std::path::Path;
 use std::time::Duration;
 
 use raftlab_check::failure::Failure;
-use raftlab_check::format::duration;
 use raftlab_check::stream::Stream;
 use raftlab_check::verdict::Verdict;
 use raftlab_check::viewer;
 use raftlab_node::chaos::FaultCount;
-use raftlab_node::units;
+use raftlab_units::format::duration;
 
 use crate::run;
 use raftlab_judge::history::Operation;
@@ -143,8 +142,8 @@ pub fn story_and_requests(
     let run = run::read::read(dir)?;
     let findings = findings::Findings::of(&run);
     let verdict = verdict::judge(&run, &findings, judgements);
-    let told = Told { dir, run: &run, findings: &findings, judgements, verdict: &verdict };
-    let story = story::stream(&told);
+    let sources = Sources { dir, run: &run, findings: &findings, judgements, verdict: &verdict };
+    let story = story::stream(&sources);
     Ok((story, run.requests))
 }
 
@@ -158,19 +157,19 @@ pub fn write(dir: &Path, judgements: &Judgements) -> Result<LiveVerdict, Failure
     let run = run::read::read(dir)?;
     let findings = findings::Findings::of(&run);
     let verdict = verdict::judge(&run, &findings, judgements);
-    let told = Told { dir, run: &run, findings: &findings, judgements, verdict: &verdict };
+    let sources = Sources { dir, run: &run, findings: &findings, judgements, verdict: &verdict };
     let put = |name: &str, text: &str| {
         let path = dir.join(name);
         fs::write(&path, text).map_err(|error| Failure::at(&path, &error))
     };
     // An interrupted report must not show an older verdict.
     put("verdict.txt", "UNFINISHED\n")?;
-    put("trace.jsonl", &timeline::draw(&told))?;
-    put("lanes.svg", &lanes::draw(&told))?;
-    put("evidence.txt", &captured::draw(&told))?;
-    put("report.json", &document::draw(&told))?;
-    put("rerun.sh", &rerun::draw(&told))?;
-    put("index.html", &viewer::page(&story::stream(&told)))?;
+    put("trace.jsonl", &timeline::draw(&sources))?;
+    put("lanes.svg", &lanes::draw(&sources))?;
+    put("evidence.txt", &captured::draw(&sources))?;
+    put("report.json", &document::draw(&sources))?;
+    put("rerun.sh", &rerun::draw(&sources))?;
+    put("index.html", &viewer::page(&story::stream(&sources)))?;
     make_executable(&dir.join("rerun.sh"))?;
     put("verdict.txt", &format!("{}\n", verdict.line()))?;
     Ok(verdict)
@@ -202,7 +201,7 @@ fn reason_line(reason: &Reason) -> String {
 }
 
 /// Everything that the files of a report are written from.
-struct Told<'a> {
+struct Sources<'a> {
     dir: &'a Path,
     run: &'a run::read::Run,
     findings: &'a findings::Findings,
@@ -213,7 +212,7 @@ struct Told<'a> {
 /// Formats a duration in microseconds that need not be a whole number.
 pub fn micros(us: f64) -> String {
     let whole = Duration::try_from_secs_f64(us / 1e6).unwrap_or_default();
-    duration(units::micros(whole))
+    duration(raftlab_units::micros(whole))
 }
 
 #[cfg(unix)]

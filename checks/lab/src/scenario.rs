@@ -194,7 +194,7 @@ pub enum Expected {
         /// Name of the request.
         name: String,
         /// Outcome.
-        outcome: Word,
+        outcome: ExpectedOutcome,
     },
     /// A key has this value in the state machines of all running servers, or of one.
     Value {
@@ -258,7 +258,7 @@ impl Violation {
 /// The outcome of a client's request, as scenarios write it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Word {
+pub enum ExpectedOutcome {
     /// The request took effect.
     Done,
     /// The request had no effect, and never will.

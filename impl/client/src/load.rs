@@ -22,7 +22,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use raftlab_node::units::micros;
+use raftlab_units::micros;
 
 pub use self::mix::OperationMix;
 use self::report::Counters;

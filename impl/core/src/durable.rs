@@ -21,8 +21,8 @@ pub struct Durable {
     pub snapshot: Option<Arc<Snapshot>>,
     /// Log entries after the snapshot.
     pub log: Log,
-    /// With leases: how long this server must refuse votes after a restart, as promised for a
-    /// leader's lease (dissertation 6.4.1). 0 if it never made such a promise.
+    /// With leases: how long this server must refuse votes after a restart (dissertation 6.4.1). 0 if it never promised
+    /// that to a leader.
     pub promise: Span,
 }
 

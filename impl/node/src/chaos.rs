@@ -19,11 +19,10 @@ use std::sync::{Mutex, PoisonError, RwLock};
 use std::time::Duration;
 
 use raftlab_core::NodeId;
+use raftlab_units::DURATION_MAX;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 use serde::{Deserialize, Serialize};
-
-use crate::units::DURATION_MAX;
 
 /// Request to inject a fault. It replaces an earlier fault of the same link, disk or clock, and stays until it is
 /// healed.

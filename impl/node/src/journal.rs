@@ -70,7 +70,7 @@ pub const SUFFIX: &str = ".journal";
 #[derive(Debug)]
 pub struct Journal {
     file: File,
-    life: u64,
+    incarnation: u64,
     buffer: Arc<Mutex<Buffer>>,
     has_failed: bool,
 }
@@ -96,15 +96,15 @@ struct Buffer {
     true_time: TrueTime,
 }
 
-/// Returns the file name of the journal for the recorded run number `life` of `server`, such as `n1-3.journal`.
-pub fn name(server: NodeId, life: u64) -> String {
-    format!("{server}-{life}{SUFFIX}")
+/// Returns the file name of the journal for this incarnation of `server`, such as `n1-3.journal`.
+pub fn name(server: NodeId, incarnation: u64) -> String {
+    format!("{server}-{incarnation}{SUFFIX}")
 }
 
 /// Parses the file name of a journal into the server and the number of its incarnation.
 pub fn named(name: &str) -> Option<(NodeId, u64)> {
-    let (server, life) = name.strip_suffix(SUFFIX)?.strip_prefix('n')?.split_once('-')?;
-    let found = (NodeId(server.parse().ok()?), life.parse().ok()?);
+    let (server, incarnation) = name.strip_suffix(SUFFIX)?.strip_prefix('n')?.split_once('-')?;
+    let found = (NodeId(server.parse().ok()?), incarnation.parse().ok()?);
     (self::name(found.0, found.1) == name).then_some(found)
 }
 
@@ -148,10 +148,10 @@ impl Journal {
         true_time: impl FnMut() -> u64 + Send + 'static,
     ) -> io::Result<(Journal, Recorder)> {
         fs::create_dir_all(dir)?;
-        let life = next_incarnation(dir, identity.server)?;
-        let path = dir.join(name(identity.server, life));
+        let incarnation = next_incarnation(dir, identity.server)?;
+        let path = dir.join(name(identity.server, incarnation));
         let mut file = OpenOptions::new().append(true).create_new(true).open(path)?;
-        let head = Head { identity, life };
+        let head = Head { identity, incarnation };
         file.write_all(&head.encode())?;
         let buffer = Buffer {
             bytes: Vec::new(),
@@ -164,13 +164,13 @@ impl Journal {
         };
         let buffer = Arc::new(Mutex::new(buffer));
         let recorder = Recorder(Arc::clone(&buffer));
-        Ok((Journal { file, life, buffer, has_failed: false }, recorder))
+        Ok((Journal { file, incarnation, buffer, has_failed: false }, recorder))
     }
 
     /// Returns the number of the incarnation that this journal records. It is 1 for the first recorded incarnation of a
     /// server.
     pub fn incarnation(&self) -> u64 {
-        self.life
+        self.incarnation
     }
 
     /// Writes all new records to the file, in one system call.

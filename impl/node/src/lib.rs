@@ -34,7 +34,6 @@
 //! | [`api`] | request and response bodies of the HTTP API |
 //! | [`chaos`] | fault injection |
 //! | [`retry`] | retries of a client |
-//! | [`units`] | durations |
 //!
 //! # Invariants
 //!
@@ -62,6 +61,5 @@ pub mod status;
 pub mod syncs;
 pub mod timers;
 pub mod traffic;
-pub mod units;
 pub mod wal;
 pub mod wire;

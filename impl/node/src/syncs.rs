@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use crate::units::micros;
+use raftlab_units::micros;
 
 /// Number of recent syncs in the percentiles.
 const RECENT_SYNCS: usize = 1024;

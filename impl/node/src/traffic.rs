@@ -141,7 +141,7 @@ impl Traffic {
         if arrival != Arrival::Late {
             peer.newest_at = now;
         }
-        peer.round_trip.hear(now, received.header.stamps);
+        peer.round_trip.receive(now, received.header.stamps);
         true
     }
 

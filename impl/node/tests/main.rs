@@ -12,6 +12,5 @@ mod retry;
 mod syncs;
 mod timers;
 mod traffic;
-mod units;
 mod wal;
 mod wire;

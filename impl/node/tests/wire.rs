@@ -413,10 +413,10 @@ fn datagram_format_is_stable() {
 fn the_round_trip_excludes_the_time_at_the_peer() {
     let (mut own, mut peer) = (RoundTrip::default(), RoundTrip::default());
     // The two clocks are independent.
-    assert_eq!(peer.hear(900_100, own.stamps(1_000)), None);
+    assert_eq!(peer.receive(900_100, own.stamps(1_000)), None);
     // The way there took 100, the peer held it for 5,000, and the way back takes 300.
     let back = peer.stamps(905_100);
-    let measured = own.hear(1_000 + 100 + 5_000 + 300, back).unwrap();
+    let measured = own.receive(1_000 + 100 + 5_000 + 300, back).unwrap();
     assert!(measured.as_micros().abs_diff(400) <= 2, "{measured:?}");
     assert_eq!(own.mean(), Some(measured));
 }
@@ -424,9 +424,9 @@ fn the_round_trip_excludes_the_time_at_the_peer() {
 #[test]
 fn old_or_invalid_timestamps_are_ignored() {
     let mut own = RoundTrip::default();
-    own.hear(5, Stamps { sent: 77, echo: 0, held: 0 });
+    own.receive(5, Stamps { sent: 77, echo: 0, held: 0 });
     assert_eq!(own.stamps(5 + STAMP_AGE_MAX + 1).echo, 0);
-    assert_eq!(own.hear(9, Stamps { sent: 79, echo: 1_000_000_001, held: 3 }), None);
+    assert_eq!(own.receive(9, Stamps { sent: 79, echo: 1_000_000_001, held: 3 }), None);
     assert_eq!(own.mean(), None);
 }
 
@@ -434,8 +434,8 @@ fn old_or_invalid_timestamps_are_ignored() {
 fn timestamps_wrap_around() {
     let (mut own, mut peer) = (RoundTrip::default(), RoundTrip::default());
     let start = u64::from(u32::MAX) - 50;
-    peer.hear(10, own.stamps(start));
-    let measured = own.hear(start + 200, peer.stamps(110)).unwrap();
+    peer.receive(10, own.stamps(start));
+    let measured = own.receive(start + 200, peer.stamps(110)).unwrap();
     assert!(measured.as_micros().abs_diff(100) <= 2, "{measured:?}");
 }
 

@@ -358,7 +358,11 @@ fn open_journal(dir: Option<&Path>, identity: Identity) -> Result<Recording, Sta
     let Some(dir) = dir else { return Ok((None, None)) };
     let in_directory = |error| StartError::Directory { path: dir.to_path_buf(), error };
     let (journal, recorder) = Journal::create(dir, identity).map_err(in_directory)?;
-    tracing::info!(life = journal.incarnation(), "recording the inputs of the core in {}", dir.display());
+    tracing::info!(
+        incarnation = journal.incarnation(),
+        "recording the inputs of the core in {}",
+        dir.display()
+    );
     Ok((Some(journal), Some(Box::new(recorder))))
 }
 

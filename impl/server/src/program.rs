@@ -25,7 +25,7 @@ use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
 use self::flags::LogFormat;
-pub use self::flags::{Flags, cluster_id};
+pub use self::flags::{Flags, MAX_ENTRIES, RaftFlags, cluster_id};
 use crate::http::{self, App};
 use crate::process::{EndError, Handle, Process, StartError};
 

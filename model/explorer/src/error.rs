@@ -1,5 +1,11 @@
 //! Errors that end an exploration without a report.
 
+/// Maximum number of actors in a model.
+pub const ACTORS_MAX: usize = 15;
+
+/// Maximum number of properties. Each takes one bit of a `u32`.
+pub(crate) const PROPERTIES_MAX: usize = 32;
+
 /// Reason why an exploration ended without a report: a problem in the model or in the configuration, or a failure of a
 /// disk or of another process.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -13,10 +19,10 @@ pub enum Error {
     )]
     Eventually(&'static str),
     /// The model has too many properties.
-    #[error("the model has {0} properties, but at most {max} are supported", max = crate::property::MAX)]
+    #[error("the model has {0} properties, but at most {PROPERTIES_MAX} are supported")]
     TooManyProperties(usize),
     /// The model has too many actors.
-    #[error("the model has {0} actors, but at most {max} are supported", max = crate::system::ACTORS_MAX)]
+    #[error("the model has {0} actors, but at most {ACTORS_MAX} are supported")]
     TooManyActors(usize),
     /// Two different actor states have the same hash.
     #[error(

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use stateright::Expectation;
 
-use crate::error::Error;
+use crate::error::{ACTORS_MAX, Error, PROPERTIES_MAX};
 use crate::machine::{Machine, panic_message};
-use crate::property::{MAX, Properties};
+use crate::property::Properties;
 use crate::report::{Progress, Report};
 use crate::search::Search;
 use crate::search::outcome::Numbered;
@@ -17,7 +17,7 @@ use crate::search::outcome::Numbered;
 use crate::settings::Cluster;
 use crate::settings::{Mode, Settings, Spill};
 use crate::symmetry::Permutation;
-use crate::system::{ACTORS_MAX, System};
+use crate::system::System;
 use crate::typed::TypedModel;
 
 /// Configuration of an exploration. Without limits, the exploration ends when every reachable state was visited, or
@@ -175,7 +175,7 @@ impl<'a, S: System> Explorer<'a, S> {
         {
             return Err(Error::Eventually(property.name));
         }
-        if properties.len() > MAX {
+        if properties.len() > PROPERTIES_MAX {
             return Err(Error::TooManyProperties(properties.len()));
         }
         if settings.cluster.is_some() && settings.mode == Mode::Exact {

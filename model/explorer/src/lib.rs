@@ -125,19 +125,17 @@ mod worker;
 #[doc = include_str!("../TUTORIAL.md")]
 pub mod tutorial {}
 
-pub use error::Error;
+pub use error::{ACTORS_MAX, Error};
 pub use explorer::{Explorer, explore};
 #[doc(hidden)]
 pub use node::MissingMethod;
 pub use node::{Audit, Event, Network, Node, NodeState, Nodes, Replay, Value, WithText, raft};
-pub use report::{
-    Coverage, Discovery, Distribution, Level, Limit, PANIC, Progress, Report, SharedLevel, Spilled,
-};
+pub use report::{Coverage, Distribution, Level, Limit, PANIC, Progress, Report, SharedLevel, Spilled};
 pub use settings::{Cluster, Mode, Spill};
 pub use symmetric::Symmetric;
 pub use symmetry::Permutation;
 pub use system::{
-    ACTORS_MAX, Action, Condition, Msg, OfAll, OfHistory, OfMessage, OfOne, OfPair, OfStep, Property, Random,
+    Action, Condition, Discovery, Msg, OfAll, OfHistory, OfMessage, OfOne, OfPair, OfStep, Property, Random,
     Reads, State, Storage, System, Timer,
 };
 pub use verdict::Verdict;

@@ -18,6 +18,7 @@ mod audit;
 mod execution;
 mod quiet;
 pub mod raft;
+mod raft_properties;
 mod regression;
 
 use std::fmt::Debug;
@@ -33,9 +34,8 @@ pub use self::actor::{Event, NodeState, Replay, WithText};
 pub use self::audit::Audit;
 use self::raft::{Raft, RaftState};
 use crate::error::Error;
-use crate::report::Discovery;
 use crate::symmetry::Permutation;
-use crate::system::{Action, Msg, Property, Reads, State, System, Timer};
+use crate::system::{Action, Discovery, Msg, Property, Reads, State, System, Timer, show};
 
 /// Type of messages, inputs and views. Every type with these traits implements it.
 ///
@@ -388,7 +388,7 @@ impl<N: Node> Nodes<N> {
         for actor in &mut self.model.actors {
             actor.raft = Some(N::raft);
         }
-        self.of_raft = raft::properties;
+        self.of_raft = raft_properties::all;
         self
     }
 }
@@ -490,12 +490,12 @@ impl<N: Node> System for Nodes<N> {
             ActorModelAction::Timeout(id, Event::Input(input)) => {
                 (Kind::Client, format!("{}: {input:?}", self.name(*id)))
             }
-            _ => crate::trace::describe(self, action),
+            _ => show::describe(self, action),
         }
     }
 
     fn show(&self, state: &State<Self>) -> ServerState {
-        state.raft.as_ref().map_or_else(|| crate::trace::fields(&state.view), RaftState::show)
+        state.raft.as_ref().map_or_else(|| show::fields(&state.view), RaftState::show)
     }
 }
 

@@ -11,9 +11,6 @@ use stateright::actor::{ActorModel, ActorModelState, Envelope, Id};
 
 use crate::system::{Msg, Property, Reads, State, System};
 
-/// Maximum number of properties. Each takes one bit of a `u32`.
-pub const MAX: usize = 32;
-
 /// All properties, and indices by what they read.
 pub(crate) struct Properties<S: System> {
     pub list: Vec<Property<S>>,

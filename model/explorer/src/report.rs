@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use crate::system::{Action, System};
+use crate::system::{Discovery, System};
 
 /// Reason why an exploration ended before it had visited every state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Limit {
     /// Reached [`Explorer::max_states`](crate::Explorer::max_states), or ran out of 32-bit state numbers.
     States,
@@ -76,20 +77,6 @@ pub struct Coverage {
     pub taken: u64,
     /// Depth of the first state that an action of this kind led to, or `None` if none was taken.
     pub first_depth: Option<u32>,
-}
-
-/// A property with something to report: an `always` property that is violated, or a `sometimes` property that is
-/// reached.
-#[non_exhaustive]
-pub struct Discovery<S: System> {
-    /// Name of the property, or [`PANIC`] if the model's code panicked.
-    pub property: &'static str,
-    /// True if an `always` property is violated.
-    pub is_violation: bool,
-    /// Actions on a shortest path from the initial state. Empty if the discovery is in the initial state.
-    pub path: Vec<Action<S>>,
-    /// Panic message, if the model's code panicked. `None` for a property.
-    pub message: Option<String>,
 }
 
 /// Property name under which panics of the model's code are reported.

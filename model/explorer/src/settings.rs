@@ -29,6 +29,7 @@ pub(crate) struct Settings<'a> {
 
 /// Method to decide whether two states are equal.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Mode {
     /// Compares the states themselves, so no state is mistaken for another.
     ///

@@ -1,5 +1,7 @@
 //! The interface to a model: [`System`] and [`Property`].
 
+pub(crate) mod show;
+
 use std::fmt::Debug;
 use std::hash::Hash;
 
@@ -8,12 +10,7 @@ use stateright::Expectation;
 use stateright::actor::{Actor, ActorModel, ActorModelAction, ActorModelState, Envelope, Id};
 
 use crate::error::Error;
-use crate::report::Discovery;
 use crate::symmetry::Permutation;
-use crate::trace;
-
-/// Maximum number of actors in a model.
-pub const ACTORS_MAX: usize = 15;
 
 /// Message type of a system.
 pub type Msg<S> = <<S as System>::Actor as Actor>::Msg;
@@ -254,7 +251,7 @@ pub trait System: Sync {
     where
         Self: Sized,
     {
-        trace::describe(self, action)
+        show::describe(self, action)
     }
 
     /// Returns the state of an actor as traces show it. By default, this is its `Debug` text.
@@ -262,7 +259,7 @@ pub trait System: Sync {
     where
         Self: Sized,
     {
-        trace::fields(state)
+        show::fields(state)
     }
 }
 
@@ -296,6 +293,20 @@ pub struct Property<S: System> {
     pub name: &'static str,
     /// The condition, and what it reads.
     pub reads: Reads<S>,
+}
+
+/// A property with something to report: an `always` property that is violated, or a `sometimes` property that is
+/// reached.
+#[non_exhaustive]
+pub struct Discovery<S: System> {
+    /// Name of the property, or [`PANIC`](crate::PANIC) if the model's code panicked.
+    pub property: &'static str,
+    /// True if an `always` property is violated.
+    pub is_violation: bool,
+    /// Actions on a shortest path from the initial state. Empty if the discovery is in the initial state.
+    pub path: Vec<Action<S>>,
+    /// Panic message, if the model's code panicked. `None` for a property.
+    pub message: Option<String>,
 }
 
 /// Condition on a whole state, with the signature that stateright uses.

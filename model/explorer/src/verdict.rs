@@ -9,8 +9,8 @@ use std::process::{ExitCode, Termination};
 use stateright::Expectation;
 
 use crate::explorer::Explorer;
-use crate::report::{Discovery, Limit, PANIC, Report};
-use crate::system::System;
+use crate::report::{Limit, PANIC, Report};
+use crate::system::{Discovery, System};
 
 /// Result of [`Explorer::check`]. As the result of `main`, it sets the exit code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -102,9 +102,9 @@ pub fn paxos(clients: usize, servers: usize, network: Network<Message>) -> Regis
 /// The model of [`paxos()`] with efficient properties: each declares what it reads, so no states are built to evaluate
 /// them. States and verdicts do not change.
 #[derive(Clone)]
-pub struct Told(pub RegisterModel<Server>);
+pub struct Annotated(pub RegisterModel<Server>);
 
-impl System for Told {
+impl System for Annotated {
     type Actor = RegisterActor<Server>;
     type Config = ();
     type History = register::History;
@@ -113,7 +113,7 @@ impl System for Told {
         &self.0
     }
 
-    fn properties(&self) -> Vec<Property<Told>> {
+    fn properties(&self) -> Vec<Property<Annotated>> {
         register::annotated_properties(register::clients_of(&self.0))
     }
 

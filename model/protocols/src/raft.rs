@@ -197,9 +197,9 @@ pub fn raft(servers: usize, network: Network<Message>) -> ActorModel<Server> {
 /// states are built to evaluate them. Of states that differ only in the names of servers, one is explored. The number
 /// of full states and the verdicts do not change.
 #[derive(Clone)]
-pub struct Told(pub ActorModel<Server>);
+pub struct Annotated(pub ActorModel<Server>);
 
-impl System for Told {
+impl System for Annotated {
     type Actor = Server;
     type Config = ();
     type History = ();
@@ -208,7 +208,7 @@ impl System for Told {
         &self.0
     }
 
-    fn properties(&self) -> Vec<Property<Told>> {
+    fn properties(&self) -> Vec<Property<Annotated>> {
         let property = |expectation, name, reads| Property { expectation, name, reads };
         let one = |holds: fn(&State) -> bool| Reads::One(Box::new(move |_, server: &State| holds(server)));
         let pair = |holds: fn(&State, &State) -> bool| {

@@ -21,7 +21,7 @@ fn annotated_paxos_has_the_same_states_and_verdicts() {
     for servers in [2, 3] {
         let model = paxos::paxos(2, servers, Network::new_unordered_nonduplicating([]));
         let plain = explored(&model, 99, false, Mode::Exact);
-        let annotated = explored(&paxos::Told(model), 99, true, Mode::Exact);
+        let annotated = explored(&paxos::Annotated(model), 99, true, Mode::Exact);
         assert_eq!((annotated.symmetry, annotated.progress.states), (1, plain.progress.states));
         assert_eq!(annotated.levels, plain.levels);
         assert_eq!(found(&annotated), found(&plain));
@@ -36,7 +36,7 @@ fn annotated_raft_has_the_same_states_and_verdicts() {
     for (servers, depth) in [(2, 11), (3, 8)] {
         let model = raft::raft(servers, network());
         let plain = explored(&model, depth, false, Mode::Exact);
-        let annotated = raft::Told(model);
+        let annotated = raft::Annotated(model);
         for mode in [Mode::Exact, Mode::Fingerprints { seed: 1 }] {
             let full = explored(&annotated, depth, false, mode);
             assert_eq!((full.progress.states, &full.levels), (plain.progress.states, &plain.levels));

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use raftlab_explorer::{Error, Explorer, Limit, Mode, Report, Spill, Spilled, System, explore};
 use raftlab_protocols::paxos;
-use raftlab_protocols::raft::{Told, raft};
+use raftlab_protocols::raft::{Annotated, raft};
 use raftlab_protocols::single_copy::single_copy;
 use stateright::actor::Network;
 
@@ -68,7 +68,7 @@ fn paxos_has_the_same_result_with_spilling() {
 
 #[test]
 fn raft_has_the_same_result_with_spilling_and_symmetry() {
-    let model = Told(raft(3, Network::new_unordered_nonduplicating([])));
+    let model = Annotated(raft(3, Network::new_unordered_nonduplicating([])));
     for symmetry in [false, true] {
         let spilled =
             compare("raft", [8 * 1024, 16 * 1024], || explore(&model).symmetry(symmetry).max_depth(8));
@@ -92,7 +92,7 @@ fn counterexamples_can_use_links_on_disk() {
 #[test]
 fn spilling_stays_within_the_memory_limit() {
     // The levels of this model are small compared to all states. A level must fit into memory.
-    let model = paxos::Told(paxos::paxos(3, 3, Network::new_unordered_nonduplicating([])));
+    let model = paxos::Annotated(paxos::paxos(3, 3, Network::new_unordered_nonduplicating([])));
     let fingerprints = Mode::Fingerprints { seed: 0 };
     let configure = || explore(&model).keep_going().threads(2).mode(fingerprints).max_depth(18);
     let full = run(&configure());
@@ -110,7 +110,7 @@ fn spilling_stays_within_the_memory_limit() {
 /// Limits work as in memory, and leave correct counts for finished levels.
 #[test]
 fn limits_apply_while_spilling() {
-    let model = Told(raft(3, Network::new_unordered_nonduplicating([])));
+    let model = Annotated(raft(3, Network::new_unordered_nonduplicating([])));
     let directory = directory("limits");
     let configure = || explore(&model).symmetry(false).keep_going().threads(2);
     let full = run(&configure().max_depth(8));

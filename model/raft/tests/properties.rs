@@ -189,6 +189,17 @@ fn accepts_and_rejects(name: &str, good: &[Server], bad: &[Server]) {
 }
 
 #[test]
+fn growth_beyond_the_bounds_names_the_event() {
+    let model = RaftModel::new(Setup::new(bounds("terms <= 2")));
+    let n1 = &raftlab_explorer::System::model(&model).actors[0];
+    let timeout_in = |term| n1.react(&server(1, term, &[]), &Event::Tick(Tick::Election)).0.violation;
+    assert_eq!(timeout_in(1), None);
+    let StepViolation { property, why } = timeout_in(3).expect("term 4 is beyond the bounds");
+    assert_eq!(property, NO_GROWTH);
+    assert!(why.contains("the term of n1 grows to 4") && why.contains("`timeout n1`"), "{why}");
+}
+
+#[test]
 fn two_leaders_must_have_different_terms() {
     let (n1, n2) = (elected(&server(1, 0, &[]), 3), server(2, 0, &[]));
     let (later, same) = (elected(&server(2, 1, &[]), 3), elected(&n2, 3));

@@ -252,7 +252,7 @@ impl Client {
         let is_change = !matches!(request.request, ClientRequest::Get(_) | ClientRequest::GetStale(_));
         let is_reconfiguring =
             matches!(request.request, ClientRequest::Change(_) | ClientRequest::Transfer(_));
-        let told = match result {
+        let response = match result {
             AttemptResult::Reply(Reply::Done(_, Outcome::Opened(session))) => {
                 self.session = Some((*session, 0));
                 return self.ask(servers, now);
@@ -274,8 +274,8 @@ impl Client {
             }
             _ => None,
         };
-        if let Some(told) = told {
-            return self.done(id, told, now);
+        if let Some(response) = response {
+            return self.done(id, response, now);
         }
         let (last_failure, may_be_done, leader, is_overloaded) = match result {
             AttemptResult::Reply(Reply::NotLeader(leader)) => {
@@ -314,17 +314,17 @@ impl Client {
         let Some(InProgress { attempt, last_failure, .. }) = &self.in_progress else {
             return NextStep::Nothing;
         };
-        let told = match step {
+        let response = match step {
             Step::Send => return self.ask(servers, now),
             Step::Backoff(until) => return NextStep::Backoff { attempt: *attempt, until },
             Step::NotDone => ClientResponse::NotDone(last_failure.clone()),
             Step::Unknown => ClientResponse::Unknown(last_failure.clone()),
         };
-        self.done(id, told, now)
+        self.done(id, response, now)
     }
 
-    fn done(&mut self, client: ClientId, told: ClientResponse, now: Time) -> NextStep {
+    fn done(&mut self, client: ClientId, response: ClientResponse, now: Time) -> NextStep {
         let Some(request) = self.in_progress.take() else { return NextStep::Nothing };
-        NextStep::Done(FinishedRequest { client, asked_at: request.asked_at, at: now, response: told })
+        NextStep::Done(FinishedRequest { client, asked_at: request.asked_at, at: now, response })
     }
 }

@@ -12,8 +12,8 @@ use raftlab_node::kv::Store;
 use raftlab_node::node::{Event, Node, Output, Reply, Request, RequestId};
 use raftlab_node::status::Status;
 use raftlab_node::syncs::SyncDurations;
-use raftlab_node::units::micros;
 use raftlab_node::wire::coalesce;
+use raftlab_units::micros;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::RngCore;
 

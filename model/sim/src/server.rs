@@ -105,7 +105,7 @@ pub struct Server {
     /// Number of leader changes that the server has seen.
     pub leader_changes: u64,
     /// Number of successful starts, which is also the number of the latest incarnation.
-    pub lives: u64,
+    pub incarnations: u64,
     /// Number of times that the process ended by itself, because of a disk error or an invalid snapshot.
     pub ends: u64,
     /// Rate at which the clock will run after the current pause, in parts per million. `None` unless a host bug has
@@ -116,10 +116,10 @@ pub struct Server {
 }
 
 impl Server {
-    pub(crate) fn new(id: NodeId, told: JoinMode, seed: u64, bugs: Arc<dyn HostBugs>) -> Server {
+    pub(crate) fn new(id: NodeId, join_mode: JoinMode, seed: u64, bugs: Arc<dyn HostBugs>) -> Server {
         Server {
             id,
-            join_mode: told,
+            join_mode,
             disk: MemoryDisk::default(),
             disk_fault: DiskFault::default(),
             clock: Clock::default(),
@@ -129,7 +129,7 @@ impl Server {
             traffic: Arc::default(),
             refused: 0,
             leader_changes: 0,
-            lives: 0,
+            incarnations: 0,
             ends: 0,
             rate_before_ppm: None,
             bugs,
@@ -211,7 +211,7 @@ impl Server {
         let (host, first) = Host::start(self.disk.clone(), log, config, settings, local, observer)?;
         let (incarnation, out) = Incarnation::begin(host, first, (now, local), Arc::clone(&self.bugs));
         self.incarnation = Some(incarnation);
-        self.lives += 1;
+        self.incarnations += 1;
         Ok(out)
     }
 
@@ -360,8 +360,8 @@ impl Spec {
     /// # Errors
     ///
     /// If the settings are invalid.
-    pub fn config(&self, id: NodeId, told: &JoinMode) -> Result<Config, ConfigError> {
-        let config = match told {
+    pub fn config(&self, id: NodeId, join_mode: &JoinMode) -> Result<Config, ConfigError> {
+        let config = match join_mode {
             JoinMode::InitialVoters(initial_voters) => {
                 Config::new(id, Voters::new(initial_voters.iter().copied()), self.max_entries)
             }

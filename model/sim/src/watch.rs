@@ -11,15 +11,15 @@ use raftlab_node::replica::Observer;
 pub trait WorldObserver: fmt::Debug + Send {
     /// Called when a server starts. Returns an observer for everything that its core receives, or `None`.
     ///
-    /// `life` is the number of the server's incarnation, from 1. `real` always contains the true time in microseconds.
+    /// `incarnation` counts the server's starts, from 1. `real` always contains the true time in microseconds.
     fn server_started(
         &mut self,
         server: NodeId,
-        life: u64,
+        incarnation: u64,
         real: &Arc<AtomicU64>,
     ) -> Option<Box<dyn Observer>>;
     /// Called when a server has ended, either in an orderly way or by a crash.
-    fn server_ended(&mut self, server: NodeId, life: u64, is_orderly: bool);
+    fn server_ended(&mut self, server: NodeId, incarnation: u64, is_orderly: bool);
 }
 
 /// Observes nothing.

@@ -143,7 +143,7 @@ impl World {
     pub fn fingerprint(&self) -> u64 {
         let mut print = self.fingerprint.clone();
         for (id, server) in &self.servers {
-            (id, server.lives, server.is_up()).hash(&mut print);
+            (id, server.incarnations, server.is_up()).hash(&mut print);
             if let Some(node) = server.node() {
                 let raft = node.replica().raft();
                 (raft.term(), raft.commit(), raft.log()).hash(&mut print);
@@ -159,8 +159,8 @@ impl World {
     }
 
     /// Adds a server that is not running yet. Clients know it from now on.
-    pub fn add(&mut self, id: NodeId, told: JoinMode) {
-        let server = Server::new(id, told, self.rng.next_u64(), Arc::clone(&self.bugs));
+    pub fn add(&mut self, id: NodeId, join_mode: JoinMode) {
+        let server = Server::new(id, join_mode, self.rng.next_u64(), Arc::clone(&self.bugs));
         self.servers.insert(id, server);
         self.clients.servers.push(id);
     }
@@ -188,9 +188,9 @@ impl World {
     }
 
     /// Changes how a server becomes a member, from its next start on.
-    pub fn set_join_mode(&mut self, id: NodeId, told: JoinMode) {
+    pub fn set_join_mode(&mut self, id: NodeId, join_mode: JoinMode) {
         if let Some(server) = self.servers.get_mut(&id) {
-            server.join_mode = told;
+            server.join_mode = join_mode;
         }
     }
 
@@ -205,7 +205,7 @@ impl World {
             return Err(StartError::Runs(id));
         }
         let config = (self.shape)(self.spec.config(id, &server.join_mode)?);
-        let incarnation = server.lives + 1;
+        let incarnation = server.incarnations + 1;
         let (watch, real) = (&mut self.watch, &self.real);
         let observer = || watch.server_started(id, incarnation, real);
         let started = server.start(config, &self.spec, self.now, &mut self.rng, observer);
@@ -308,7 +308,11 @@ impl World {
     }
 
     fn incarnation(&mut self, server: NodeId, incarnation: u64) -> Option<&mut Incarnation> {
-        self.servers.get_mut(&server).filter(|server| server.lives == incarnation)?.incarnation.as_mut()
+        self.servers
+            .get_mut(&server)
+            .filter(|server| server.incarnations == incarnation)?
+            .incarnation
+            .as_mut()
     }
 
     /// Carries out the next step of a client.
@@ -360,7 +364,7 @@ impl World {
     fn schedule_wakeup(&mut self, id: NodeId) {
         let Some(server) = self.servers.get_mut(&id) else { return };
         let Some(due) = server.next_wake(self.now) else { return };
-        let incarnation = server.lives;
+        let incarnation = server.incarnations;
         if let Some(running) = &mut server.incarnation
             && running.wake_at.is_none_or(|at| due < at)
         {
@@ -371,7 +375,7 @@ impl World {
 
     fn carry_out(&mut self, id: NodeId, out: Outgoing) {
         let Outgoing { messages, replies, deferred, snapshot, disk, events, ended } = out;
-        let Some(incarnation) = self.servers.get(&id).map(|server| server.lives) else { return };
+        let Some(incarnation) = self.servers.get(&id).map(|server| server.incarnations) else { return };
         for (to, message) in messages {
             self.send(id, to, &message);
         }

@@ -42,7 +42,7 @@ fn own(name: &'static str, bounds: &'static str) -> Subject {
         name,
         description: bounds,
         stateright: Box::new(move |engine| Some(checked(model(), None, engine))),
-        told: Box::new(move |asked| explored(&model(), None, asked)),
+        annotated: Box::new(move |asked| explored(&model(), None, asked)),
         plain: None,
         has_symmetry: true,
     }

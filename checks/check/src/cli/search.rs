@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 use raftlab_explorer::Mode;
 
-use super::{ClusterArgs, bytes, duration, flag};
+use super::{ClusterArgs, bytes, flag};
 use crate::failure::Failure;
 use crate::memory;
 use crate::search::{Engine, Plan};
@@ -75,7 +75,7 @@ pub struct EngineArgs {
     #[arg(long, value_name = "N", requires = "fingerprints")]
     pub fingerprint_seed: Option<u64>,
     /// Stop after this time, such as 90s or 10m
-    #[arg(long, value_name = "TIME", value_parser = duration)]
+    #[arg(long, value_name = "TIME", value_parser = raftlab_units::duration_or_seconds)]
     pub timeout: Option<Duration>,
     /// Memory limit, such as 8GiB. There the search stops, or continues on disk with --spill [default: three quarters
     /// of the free memory]
@@ -178,10 +178,10 @@ impl EngineArgs {
     pub fn flags(&self) -> String {
         let symmetry = self.symmetry.map(|symmetry| if symmetry == Switch::On { "on" } else { "off" });
         let prints = if self.fingerprints { " --fingerprints" } else { "" };
-        let told = if self.exact { " --exact" } else { prints };
+        let mode = if self.exact { " --exact" } else { prints };
         [
             flag("symmetry", symmetry),
-            told.to_string(),
+            mode.to_string(),
             flag("fingerprint-seed", self.fingerprint_seed),
             flag("timeout", self.timeout.map(|time| format!("{}s", time.as_secs()))),
             flag("max-memory", self.max_memory),

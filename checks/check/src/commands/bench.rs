@@ -1,12 +1,12 @@
 //! `check bench`: compares the speed of the search engines.
 
+use raftlab_units::format::grouped;
 use serde::Serialize;
 
 use crate::bench::{self, Row};
 use crate::cli::{BenchArgs, Common, WriteOut};
 use crate::console::Console;
 use crate::failure::Failure;
-use crate::format::grouped;
 use crate::nearest;
 use crate::report::table;
 use crate::rundir::RunDir;

@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
 use raftlab_model::{RaftModel, Setup};
+use raftlab_units::format::grouped;
 use rayon::prelude::*;
 use serde::Serialize;
 
@@ -11,7 +12,6 @@ use crate::catalogue::Check;
 use crate::cli::{Common, RandomArgs, WriteOut};
 use crate::console::{Console, fit, text_width, wrap_list};
 use crate::failure::Failure;
-use crate::format::grouped;
 use crate::gallery::Counterexample;
 use crate::render::{Options, text};
 use crate::report::paint;

@@ -6,13 +6,13 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use raftlab_model::{Bounds, Setup};
+use raftlab_units::format::{float, grouped};
 use rayon::prelude::*;
 
 use crate::catalogue::{CHECKS, Check, Scope, Tier};
 use crate::cli::{BoundsArgs, Common, RunArgs, SearchArgs, WriteOut};
 use crate::console::{Console, fit};
 use crate::failure::Failure;
-use crate::format::{float, grouped};
 use crate::overview::{self, Part};
 use crate::render::{Options, events};
 use crate::report::{CheckReport, SuiteReport, mark};

@@ -7,13 +7,13 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use raftlab_model::Setup;
+use raftlab_units::format::grouped;
 use rayon::prelude::*;
 use serde::Serialize;
 
 use crate::cli::{Common, WeakenArgs, WriteOut};
 use crate::console::{Console, text_width};
 use crate::failure::Failure;
-use crate::format::grouped;
 use crate::gallery::{self, Counterexample};
 use crate::index;
 use crate::render::{self, Options};
@@ -60,7 +60,7 @@ struct RuleReport {
 
 /// Disables the given rule, and shows what breaks. With `all`, does this for every rule separately.
 pub fn weaken(args: &WeakenArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
-    let exhibits: Vec<&Counterexample> =
+    let counterexamples: Vec<&Counterexample> =
         if args.rule == "all" { gallery::all().collect() } else { vec![super::rule(&args.rule)?] };
     let dir = RunDir::create(common.out.as_deref(), "weaken")?;
     if args.write {
@@ -70,9 +70,10 @@ pub fn weaken(args: &WeakenArgs, common: &Common, console: &Console) -> Result<u
     let plan = args.engine.plan();
     let share = |bytes| bytes / rayon::current_num_threads().max(1) as u64;
     let plan = Plan { max_memory: plan.max_memory.map(share), ..plan };
-    let with_rules = search_with_rules(&exhibits, &plan, console)?;
-    let trial = Trial { plan, with_rules, args, dir: &dir, common, console };
-    let rules = exhibits.par_iter().map(|counterexample| trial.run(counterexample)).collect::<Vec<_>>();
+    let with_rules = search_with_rules(&counterexamples, &plan, console)?;
+    let experiment = Experiment { plan, with_rules, args, dir: &dir, common, console };
+    let rules =
+        counterexamples.par_iter().map(|counterexample| experiment.run(counterexample)).collect::<Vec<_>>();
     let rules = rules.into_iter().collect::<Result<Vec<_>, _>>()?;
     let verdict = rules.iter().fold(Verdict::Verified, |worst, rule| worst.worse(rule.verdict));
     if args.write && verdict == Verdict::Verified {
@@ -108,11 +109,11 @@ pub fn weaken(args: &WeakenArgs, common: &Common, console: &Console) -> Result<u
 type WithRules = BTreeMap<String, Outcome>;
 
 fn search_with_rules(
-    exhibits: &[&Counterexample],
+    counterexamples: &[&Counterexample],
     plan: &Plan,
     console: &Console,
 ) -> Result<WithRules, Failure> {
-    let setups: BTreeMap<_, _> = exhibits
+    let setups: BTreeMap<_, _> = counterexamples
         .iter()
         .map(|counterexample| counterexample.with_rule())
         .map(|setup| (key(&setup), setup))
@@ -134,7 +135,7 @@ fn searched(name: &str, setup: Setup, plan: &Plan, console: &Console) -> Result<
 }
 
 /// Everything needed to examine a rule.
-struct Trial<'a> {
+struct Experiment<'a> {
     plan: Plan,
     with_rules: WithRules,
     args: &'a WeakenArgs,
@@ -143,7 +144,7 @@ struct Trial<'a> {
     console: &'a Console,
 }
 
-impl Trial<'_> {
+impl Experiment<'_> {
     /// Explores the world of one rule with the rule disabled.
     fn run(&self, counterexample: &Counterexample) -> Result<RuleReport, Failure> {
         let with_rule = &self.with_rules[&key(&counterexample.with_rule())];

@@ -1,9 +1,8 @@
 //! Reports about what a search moved to disk, and about the processes that shared it.
 
 use raftlab_explorer::{Distribution, Spilled};
+use raftlab_units::format::{grouped, size};
 use serde::Serialize;
-
-use crate::format::{grouped, size};
 
 /// Amount of data that a search moved to disk and read back.
 #[derive(Debug, Serialize)]

@@ -136,8 +136,9 @@ fn limit(limit: engine::Limit) -> Option<Limit> {
         engine::Limit::Depth => Some(Limit::Depth),
         engine::Limit::Time => Some(Limit::Time),
         engine::Limit::Memory => Some(Limit::Memory),
-        engine::Limit::Interrupt => Some(Limit::Interrupt),
         engine::Limit::Violation => None,
+        // Whatever else ends a search early must not let it pass as complete.
+        _ => Some(Limit::Interrupt),
     }
 }
 
@@ -158,8 +159,9 @@ fn named(model: &RaftModel, path: &[Action]) -> Vec<Action> {
         return path.to_vec();
     }
     let symmetries = model.symmetries().into_iter();
-    let told = symmetries.map(|by| path.iter().map(|action| renamed(model, action, &by)).collect::<Vec<_>>());
-    told.min_by_key(|path| path.iter().map(label).collect::<Vec<_>>()).unwrap_or_default()
+    let paths =
+        symmetries.map(|by| path.iter().map(|action| renamed(model, action, &by)).collect::<Vec<_>>());
+    paths.min_by_key(|path| path.iter().map(label).collect::<Vec<_>>()).unwrap_or_default()
 }
 
 fn renamed(model: &RaftModel, action: &Action, by: &Permutation) -> Action {

@@ -48,7 +48,7 @@ pub fn run(input: &[u8], reached: &mut Reached) {
                     "a duplicate datagram was accepted"
                 );
                 let now = source.number();
-                let _ = (round_trip.hear(now, header.stamps), round_trip.stamps(now));
+                let _ = (round_trip.receive(now, header.stamps), round_trip.stamps(now));
                 for (server, message) in servers.iter_mut().zip(received.message.iter().cycle()) {
                     server.receive(received.from, message, &mut source, reached);
                 }

@@ -56,8 +56,8 @@ impl Recorder {
 
 impl Observer for Recorder {
     fn before_recovery(&mut self, config: &Config, durable: &Durable) {
-        let (told, durable) = (CoreConfig::of(config), durable.clone());
-        let began = CoreStart { real_time: self.real(), config: told, durable, outcome: None };
+        let (config, durable) = (CoreConfig::of(config), durable.clone());
+        let began = CoreStart { real_time: self.real(), config, durable, outcome: None };
         self.lock().records.push(Record::CoreStart(began.into()));
     }
 

@@ -5,8 +5,8 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use raftlab_check::console::{Console, fit, wrap_list};
-use raftlab_check::format::grouped;
 use raftlab_check::verdict::{Verdict, exit};
+use raftlab_units::format::grouped;
 use serde::Serialize;
 
 use super::events::Events;
@@ -48,7 +48,8 @@ pub struct Totals {
     /// Number of servers with journals.
     pub servers: u64,
     /// Number of server processes (one per start or restart), each with its own journal.
-    pub lives: u64,
+    #[serde(rename = "lives")]
+    pub incarnations: u64,
     /// Number of steps of all cores.
     pub steps: u64,
     /// Number of entries applied.
@@ -163,13 +164,13 @@ impl Report {
     /// checked in a run, with the reason.
     pub fn table(&self, console: &Console, all: bool) -> String {
         let mut text = String::new();
-        let Totals { servers, lives, steps, applied, leaders, snapshots } = self.totals;
+        let Totals { servers, incarnations, steps, applied, leaders, snapshots } = self.totals;
         let count = |number, one: &str, many: &str| {
             format!("{} {}", grouped(number), if number == 1 { one } else { many })
         };
         let amounts = [
             count(servers, "server", "servers"),
-            count(lives, "incarnation", "incarnations"),
+            count(incarnations, "incarnation", "incarnations"),
             count(steps, "step", "steps"),
             count(applied, "entry applied", "entries applied"),
             count(leaders, "leadership", "leaderships"),

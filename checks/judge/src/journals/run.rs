@@ -88,8 +88,8 @@ impl Run {
     /// Fails if a journal is missing or incomplete.
     pub fn open(dir: &Path, options: &Options) -> Result<Run, InputError> {
         let (found, steps) = read::find(dir, &options.killed)?;
-        let lives = found.values().map(|incarnations| incarnations.len() as u64).sum();
-        let totals = Totals { servers: found.len() as u64, lives, ..Totals::default() };
+        let incarnations = found.values().map(|incarnations| incarnations.len() as u64).sum();
+        let totals = Totals { servers: found.len() as u64, incarnations, ..Totals::default() };
         let journals =
             found.into_iter().map(|(id, incarnations)| Ok((id, ServerJournals::new(incarnations)?)));
         let run = Run::new(journals.collect::<Result<_, InputError>>()?, totals, options);
@@ -108,8 +108,8 @@ impl Run {
         recorded: BTreeMap<NodeId, Vec<Vec<Record>>>,
         options: &Options,
     ) -> Result<Run, InputError> {
-        let lives = recorded.values().map(|incarnations| incarnations.len() as u64).sum();
-        let totals = Totals { servers: recorded.len() as u64, lives, ..Totals::default() };
+        let incarnations = recorded.values().map(|incarnations| incarnations.len() as u64).sum();
+        let totals = Totals { servers: recorded.len() as u64, incarnations, ..Totals::default() };
         let journals = recorded
             .into_iter()
             .map(|(id, incarnations)| Ok((id, ServerJournals::new(read::from_records(id, incarnations)?)?)));

@@ -28,7 +28,10 @@ fn correct_servers_pass_and_every_property_is_checked() {
             assert!(is_judged, "seed {seed}: {} was never checked", property.name);
         }
         let totals = report.totals;
-        assert!(totals.servers == 4 && totals.lives > 8 && totals.steps > 3000, "seed {seed}: {totals:?}");
+        assert!(
+            totals.servers == 4 && totals.incarnations > 8 && totals.steps > 3000,
+            "seed {seed}: {totals:?}"
+        );
         assert!(totals.applied > 60 && totals.leaders > 1 && totals.snapshots > 3, "seed {seed}: {totals:?}");
     }
 }

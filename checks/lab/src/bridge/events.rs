@@ -5,7 +5,7 @@ use raftlab_model::{Event, Fault, HostBug, Tick, replaces};
 use raftlab_node::disk::{Disk as _, MemoryDisk};
 use raftlab_node::node::{self, Reply, Request, RequestId};
 
-use super::lies;
+use super::host_bugs;
 use super::stepped_node::{DiskWrite, Effects, Impossible, SteppedNode, written_part};
 use super::translation::{self, Translation};
 
@@ -112,7 +112,7 @@ impl SteppedNode {
             let why = "it checks a vote request and grants the vote in one step";
             return Err(Impossible(format!("{} has no postponed vote: {why}", self.id)));
         };
-        lies::grants_unchecked(self.raft(), &mut message);
+        host_bugs::grants_unchecked(self.raft(), &mut message);
         self.receive(from, message, effects)
     }
 
@@ -136,7 +136,7 @@ impl SteppedNode {
     ) -> Outcome {
         let Some(bug) = self.bug else { return Ok(()) };
         let received = received.map(|(from, message)| (*from, message));
-        for (from, message) in lies::also_hears(bug, before, self.raft(), received) {
+        for (from, message) in host_bugs::also_hears(bug, before, self.raft(), received) {
             self.step(node::Event::Receive { from, message }, effects)?;
         }
         Ok(())

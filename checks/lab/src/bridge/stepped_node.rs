@@ -15,7 +15,7 @@ use raftlab_node::timers::Timing;
 use raftlab_node::wal::{Identity, Wal};
 use raftlab_sim::Host;
 
-use super::lies;
+use super::host_bugs;
 use super::translation::Translation;
 
 /// Size of a log segment. It is small, because the disk is copied after every event.
@@ -185,7 +185,7 @@ impl SteppedNode {
             let writes = self.writing();
             if self.bounds.disk == Disk::Atomic || writes.is_empty() {
                 self.finish_write(DiskWrite::Done, effects)?;
-            } else if self.bug.is_some_and(|bug| lies::syncs_later(bug, self.raft(), writes)) {
+            } else if self.bug.is_some_and(|bug| host_bugs::syncs_later(bug, self.raft(), writes)) {
                 let later = writes.to_vec();
                 self.unsynced.extend(later);
                 self.finish_write(DiskWrite::Skipped, effects)?;

@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use raftlab_check::failure::Failure;
 use raftlab_node::syncs::percentile;
+use raftlab_units::format::duration;
 use tokio::sync::mpsc::UnboundedSender;
 
 use self::history::HistoryFile;
@@ -241,10 +242,9 @@ impl Second {
 impl fmt::Display for Second {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Second { done, failed, unknown, p50_us, p99_us, .. } = self;
-        let ms = |us: &u64| Duration::from_micros(*us).as_secs_f64() * 1000.0;
         write!(f, "{done} done · {failed} failed · {unknown} unknown")?;
         if *done > 0 && *p50_us > 0 {
-            write!(f, " · p50 {:.1} ms · p99 {:.1} ms", ms(p50_us), ms(p99_us))?;
+            write!(f, " · p50 {} · p99 {}", duration(*p50_us), duration(*p99_us))?;
         }
         Ok(())
     }

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use raftlab_check::failure::Failure;
 use raftlab_check::verdict::exit;
+use raftlab_units::format::latency;
 
 use crate::run::measured::{Measured, Sample};
 use crate::scenario::Measure;
@@ -77,8 +78,7 @@ pub fn not_filled(reason: &dyn fmt::Display) -> Failure {
 impl fmt::Display for Sample {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Sample { operations_per_second, read_p50_us, read_p99_us, failed, .. } = self;
-        let ms = |us: &f64| us / 1000.0;
-        let (p50, p99) = (ms(read_p50_us), ms(read_p99_us));
-        write!(f, "{operations_per_second:.0}/s · {failed} failed · read p50 {p50:.2} ms · p99 {p99:.2} ms")
+        let (p50, p99) = (latency(*read_p50_us), latency(*read_p99_us));
+        write!(f, "{operations_per_second:.0}/s · {failed} failed · read p50 {p50} · p99 {p99}")
     }
 }

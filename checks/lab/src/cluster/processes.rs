@@ -45,7 +45,7 @@ use self::ports::Ports;
 use self::system::System;
 use super::backend::{Backend, Pending, Process, Request};
 use super::lock::lock;
-use super::recording::Recording;
+use super::recording::{Recording, Samples};
 use crate::run::files::ServerDocument;
 use crate::run::measured::Sample;
 use crate::scenario::{Expected, Injection, Load, Measure, Proposal};
@@ -90,7 +90,7 @@ pub struct Server {
     wal_dir: Option<PathBuf>,
     /// Servers that are named in its flag `--initial-cluster`.
     knows: Vec<NodeId>,
-    is_founder: bool,
+    is_initial_voter: bool,
     /// True if the fault `edit-cluster` gave this server wrong initial voters.
     is_edited: bool,
     /// Latest process, running or ended. `None` before the first start.
@@ -208,7 +208,7 @@ impl<S: System> Backend for Arc<Processes<S>> {
             let mut ports = lock(&self.ports);
             (ports.take()?, ports.take()?)
         };
-        let (knows, is_founder) = match join {
+        let (knows, is_initial_voter) = match join {
             JoinMode::InitialVoters(voters) => (voters, true),
             JoinMode::Joining => {
                 (self.run.servers().into_iter().filter(|other| *other != server).collect(), false)
@@ -221,7 +221,7 @@ impl<S: System> Backend for Arc<Processes<S>> {
             data_dir,
             wal_dir: None,
             knows,
-            is_founder,
+            is_initial_voter,
             is_edited: false,
             incarnation: None,
             sampling: Arc::default(),
@@ -237,7 +237,7 @@ impl<S: System> Backend for Arc<Processes<S>> {
                 // Other systems read their initial voters only if they have no data.
                 (server.data_dir, server.wal_dir) = (server.data_dir.join("edited"), None);
             }
-            server.is_founder = matches!(join, JoinMode::InitialVoters(_));
+            server.is_initial_voter = matches!(join, JoinMode::InitialVoters(_));
             if let JoinMode::InitialVoters(voters) = join {
                 server.knows = voters;
             }
@@ -290,6 +290,10 @@ impl<S: System> Backend for Arc<Processes<S>> {
                     return Err(Failure { exit: exit::UNREACHABLE, message });
                 }
                 tokio::time::sleep(LOOKS_EVERY).await;
+            }
+            if self.run.settings.samples != Samples::Scrapes {
+                // A server may fail before the next regular sample. Without any, there would be nothing to check.
+                follow::take_sample(self, name, &mut connection).await;
             }
             S::repeat(self, name).await
         })

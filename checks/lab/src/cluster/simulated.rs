@@ -23,12 +23,12 @@ use raftlab_check::verdict::exit;
 use raftlab_core::{Change, NodeId, Span};
 use raftlab_node::api::StatusDocument;
 use raftlab_node::chaos::{Direction, DiskFault, LinkFault};
-use raftlab_node::units::micros;
 use raftlab_sim::host::StartError;
 use raftlab_sim::server::Server;
 use raftlab_sim::{
     ClientId, ClientRequest, ClientResponse, Durations, JoinMode, NoObserver, World, WorldObserver,
 };
+use raftlab_units::micros;
 
 use self::advance::Inner;
 use self::clients::Crew;
@@ -174,8 +174,7 @@ impl Simulated {
             operator: world.client(None),
             world,
             crew: None,
-            askers: None,
-            measurers: Vec::new(),
+            measured: None,
             requests: BTreeMap::new(),
             sample_at: 0,
             logs: BTreeMap::new(),
@@ -228,7 +227,7 @@ impl Backend for Simulated {
     }
 
     fn incarnation(&self, server: NodeId) -> Option<u64> {
-        self.inner().world.server(server).map(|server| server.lives)
+        self.inner().world.server(server).map(|server| server.incarnations)
     }
 
     fn start(&self, server: NodeId) -> Result<(), Failure> {

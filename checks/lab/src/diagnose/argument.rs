@@ -33,13 +33,6 @@ impl Cause {
     }
 }
 
-/// Weight of evidence that proves a cause, or rules it out.
-pub const DECISIVE: i32 = 8;
-/// Weight of evidence that is rarely seen without the cause. As evidence against it: rarely seen with it.
-pub const STRONG: i32 = 4;
-/// Weight of evidence that fits this cause, but others too.
-pub const WEAK: i32 = 1;
-
 /// Lowest score at which the diagnosis names a cause.
 pub const NAMED: i32 = 8;
 /// Lowest score at which a cause counts as possible. Below it, the cause is ruled out.
@@ -50,7 +43,7 @@ const CERTAIN: i32 = 12;
 /// A piece of evidence.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Sign {
-    /// Strength of the evidence: [`DECISIVE`], [`STRONG`] or [`WEAK`].
+    /// Strength of the evidence: [`DECISIVE`](super::weight::DECISIVE), [`STRONG`](super::weight::STRONG) or [`WEAK`](super::weight::WEAK).
     pub weight: i32,
     /// The observation, with numbers, servers and times.
     pub says: String,

@@ -1,6 +1,6 @@
 //! Errors of the clocks that drive the servers' timers, compared to their uptime or to the clock of the scraper.
 
-use raftlab_check::format::float;
+use raftlab_units::format::float;
 
 use super::series::Series;
 use crate::run::clock::Span;

@@ -1,7 +1,7 @@
 //! The diagnosis as a JSON document.
 
 use raftlab_check::failure::Failure;
-use raftlab_check::format::float;
+use raftlab_units::format::float;
 use serde::Serialize;
 
 use super::argument::{Argued, Confidence, Sign};

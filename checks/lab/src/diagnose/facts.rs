@@ -1,6 +1,6 @@
 //! Facts about an incident, derived once from the input. The evidence for and against each cause comes from them.
 
-use raftlab_check::format::seconds;
+use raftlab_units::format::seconds;
 
 use super::clocks::{self, ClockError};
 use super::disks::Disk;

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::UNIX_EPOCH;
 
 use raftlab_check::failure::Failure;
-use raftlab_node::units::micros;
+use raftlab_units::micros;
 
 use super::input::{self, Input};
 use super::logs::{self, Log};

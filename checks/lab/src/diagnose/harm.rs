@@ -1,6 +1,6 @@
 //! Impact of an incident, and observations without impact. Without any impact the cluster is healthy, and no cause is named.
 
-use raftlab_check::format::duration;
+use raftlab_units::format::duration;
 
 use super::disks;
 use super::facts::Facts;

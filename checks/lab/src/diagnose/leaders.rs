@@ -95,8 +95,7 @@ pub fn changes(leaderships: &[Leadership], series: &[Series], events: &[EventLin
         let (from, to) = (pair[0].clone(), pair[1].clone());
         let gap = Span { from_us: from.span.until_us.min(to.span.from_us), until_us: to.span.from_us };
         let is_transfer = |event: &EventLine| {
-            (&event.event.server, event.event.term) == (&to.server, to.term)
-                && event.event.text.contains("transfers leadership")
+            (&event.event.server, event.event.term) == (&to.server, to.term) && event.is_transfer()
         };
         let why = if events.iter().any(is_transfer) { Why::Transferred } else { why(&from, &to, series) };
         Change { from, to, gap, why }

@@ -7,7 +7,7 @@ use raftlab_check::console::Console;
 use raftlab_check::failure::Failure;
 use raftlab_check::verdict::exit;
 use raftlab_client::client::Server;
-use raftlab_node::units::micros;
+use raftlab_units::micros;
 
 use super::input::Input;
 use super::systems::{self, System};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use raftlab_check::format::float;
+use raftlab_units::format::float;
 
 use super::disks::delta;
 use super::series::Series;

@@ -1,10 +1,10 @@
 //! Followers that lag behind, and writes that wait, found in the commit indexes of several scrapes.
 
-use raftlab_check::format::float;
+use raftlab_units::format::float;
 
-use super::argument::{DECISIVE, STRONG};
 use super::disks::delta;
 use super::series::Series;
+use super::weight::{DECISIVE, STRONG};
 use crate::run::clock::Span;
 use crate::run::sample::{Role, Sample};
 

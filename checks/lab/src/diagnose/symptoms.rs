@@ -1,6 +1,6 @@
 //! Measurements that show symptoms, one line for each kind. They are listed even if they are normal.
 
-use raftlab_check::format::duration;
+use raftlab_units::format::duration;
 use serde::Serialize;
 
 use super::causes::FLAPS;

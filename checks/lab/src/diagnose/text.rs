@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use raftlab_check::format::duration;
+use raftlab_units::format::duration;
 
 use super::argument::{Argued, Confidence, Sign};
 use super::{Diagnosis, Outcome};

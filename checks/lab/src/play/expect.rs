@@ -11,7 +11,7 @@ use crate::cluster::view::View;
 use crate::cluster::{Cluster, LOOKS_EVERY};
 use crate::run::clock::Moment;
 use crate::run::files::Outcome;
-use crate::scenario::{Expect, Expected, Word};
+use crate::scenario::{Expect, Expected, ExpectedOutcome};
 use raftlab_judge::history;
 
 /// Time within which a leader must have heard from a majority of its voters to count in `two leaders at once`.
@@ -142,12 +142,12 @@ async fn is_true(cluster: &Cluster, view: &View, what: &Expected, before: &Befor
 }
 
 /// Returns whether the outcome of a request is the expected one.
-fn has_outcome(outcome: Option<&history::Outcome>, expected: &Word) -> bool {
+fn has_outcome(outcome: Option<&history::Outcome>, expected: &ExpectedOutcome) -> bool {
     match (outcome, expected) {
-        (Some(history::Outcome::Done | history::Outcome::Swapped), Word::Done)
-        | (Some(history::Outcome::Failed), Word::Failed)
-        | (Some(history::Outcome::Unknown), Word::Unknown) => true,
-        (Some(history::Outcome::Read(value)), Word::Read(expected)) => value == expected,
+        (Some(history::Outcome::Done | history::Outcome::Swapped), ExpectedOutcome::Done)
+        | (Some(history::Outcome::Failed), ExpectedOutcome::Failed)
+        | (Some(history::Outcome::Unknown), ExpectedOutcome::Unknown) => true,
+        (Some(history::Outcome::Read(value)), ExpectedOutcome::Read(expected)) => value == expected,
         _ => false,
     }
 }

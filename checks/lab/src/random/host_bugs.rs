@@ -11,7 +11,7 @@ use raftlab_node::node::Request;
 use raftlab_sim::{HostBugs, World};
 
 use crate::bridge::GALLERY;
-use crate::bridge::lies::{also_hears, grants_unchecked, irreproducible, syncs_later};
+use crate::bridge::host_bugs::{also_hears, grants_unchecked, irreproducible, syncs_later};
 
 /// The program around a simulated Raft core, with this bug injected.
 #[derive(Clone, Copy, Debug)]

@@ -8,8 +8,8 @@ use std::time::Duration;
 use raftlab_core::{Features, Lease, ReadMode, Span};
 use raftlab_node::replica::DiskIo;
 use raftlab_node::timers::Timing;
-use raftlab_node::units::micros;
 use raftlab_sim::{Durations, Latency, Spec};
+use raftlab_units::micros;
 
 use crate::scenario::{Fault, Faults, Load, Random, Scenario, Script};
 

@@ -10,9 +10,9 @@ use raftlab_model::{Weakening, panic_message};
 use raftlab_node::chaos::FaultCount;
 use raftlab_node::journal::Record;
 use raftlab_node::kv::Operation as Command;
-use raftlab_node::units::micros;
 use raftlab_sim::host::StartError;
 use raftlab_sim::{ClientId, ClientRequest, ClientResponse, JoinMode, NoObserver, World, WorldObserver};
+use raftlab_units::micros;
 
 use self::recovery::Violation;
 use super::host_bugs::weaken;

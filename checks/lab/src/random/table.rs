@@ -57,7 +57,7 @@ struct Checked {
 ///
 /// If a name is unknown, the simulator cannot have the bug, or a counterexample cannot be read.
 pub fn without(names: &[String], args: &RandomArgs, console: &Console) -> Result<u8, Failure> {
-    let exhibits = if names == ["all"] {
+    let counterexamples = if names == ["all"] {
         gallery::all().filter(|counterexample| counterexample.name != "figure-8").collect()
     } else {
         names.iter().map(|name| named(name)).collect::<Result<Vec<_>, _>>()?
@@ -65,7 +65,7 @@ pub fn without(names: &[String], args: &RandomArgs, console: &Console) -> Result
     let head = ("weakening", "seeds", "violated in the simulator", "violated in the model", "real nodes");
     console.print(&fit(&line(head.0, head.1, head.2, head.3, head.4)));
     let (mut found, mut tried) = (0, 0);
-    for counterexample in exhibits {
+    for counterexample in counterexamples {
         let simulated = match counterexample.weakening {
             Weakening::HostBug(bug) if !is_possible(bug) => Simulated::Absent,
             way => first(way, args.seeds, args.lasts)

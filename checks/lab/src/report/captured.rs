@@ -4,36 +4,36 @@
 
 use std::fmt::Write as _;
 
-use raftlab_check::format::{float, grouped};
 use raftlab_check::stream::{Event, Kind, LogEntry};
+use raftlab_units::format::{float, grouped};
 
-use super::Told;
+use super::Sources;
 use super::configurations::Configuration;
 use super::failovers::Failover;
 use raftlab_judge::history::Outcome;
 use raftlab_judge::journals::{Commit, Events, Figures};
 
 /// Returns the text of `evidence.txt`.
-pub fn draw(told: &Told) -> String {
-    let mut text = head(told);
-    section(&mut text, "what happened", &told.run.transcript);
-    section(&mut text, "configurations", &configurations(told));
-    if let Some(own) = told.judgements.validation.as_ref() {
+pub fn draw(sources: &Sources) -> String {
+    let mut text = head(sources);
+    section(&mut text, "what happened", &sources.run.transcript);
+    section(&mut text, "configurations", &configurations(sources));
+    if let Some(own) = sources.judgements.validation.as_ref() {
         section(&mut text, "terms and applied entries", &servers(&own.figures));
-        section(&mut text, "logs before and after", &logs(told, &own.events));
-        section(&mut text, "advances of commitIndex", &commits(told, &own.figures));
+        section(&mut text, "logs before and after", &logs(sources, &own.events));
+        section(&mut text, "advances of commitIndex", &commits(sources, &own.figures));
     }
-    section(&mut text, "faults", &faults(told));
-    section(&mut text, "leader changes", &leader_changes(told));
-    section(&mut text, "clients", &clients(told));
-    let measured = told.run.measured.as_ref().map_or(String::new(), |own| format!("{own}\n"));
+    section(&mut text, "faults", &faults(sources));
+    section(&mut text, "leader changes", &leader_changes(sources));
+    section(&mut text, "clients", &clients(sources));
+    let measured = sources.run.measured.as_ref().map_or(String::new(), |own| format!("{own}\n"));
     section(&mut text, "measurements", &measured);
-    section(&mut text, "checks", &reasons(told));
+    section(&mut text, "checks", &reasons(sources));
     text
 }
 
-fn head(told: &Told) -> String {
-    let document = told.run.document.as_ref();
+fn head(sources: &Sources) -> String {
+    let document = sources.run.document.as_ref();
     let script = document.and_then(|own| own.script.clone()).unwrap_or_default();
     let seed = document.map(|own| own.seed).map_or(String::new(), |seed| format!(" --seed {seed}"));
     let command = document.map_or("", |own| own.command.as_str());
@@ -50,8 +50,8 @@ fn lines(rows: impl IntoIterator<Item = String>) -> String {
     rows.into_iter().flat_map(|row| [row, "\n".into()]).collect()
 }
 
-fn configurations(told: &Told) -> String {
-    let all = &told.findings.configurations;
+fn configurations(sources: &Sources) -> String {
+    let all = &sources.findings.configurations;
     let row = |(at, own): (usize, &Configuration)| {
         let now = own.electorate();
         let shares = at.checked_sub(1).map_or(String::new(), |before| {
@@ -61,7 +61,7 @@ fn configurations(told: &Told) -> String {
         format!(
             "  {}{:7.2} s  {}: {now}{shares}",
             own.since.map_or(String::new(), |since| format!("index {since:>5}  ")),
-            told.run.seconds(own.at_us),
+            sources.run.seconds(own.at_us),
             own.members
         )
     };
@@ -83,9 +83,9 @@ fn servers(figures: &Figures) -> String {
 
 /// Returns the newest log entries of each server before the first truncation, or else before the first fault, and after
 /// the last event.
-fn logs(told: &Told, Events { list: events, end, .. }: &Events) -> String {
+fn logs(sources: &Sources, Events { list: events, end, .. }: &Events) -> String {
     let truncated = events.iter().position(|event| event.kind == Kind::Truncate);
-    let fault = told.findings.fault_windows.first().filter(|_| truncated.is_none());
+    let fault = sources.findings.fault_windows.first().filter(|_| truncated.is_none());
     let is_later = |event: &Event| fault.is_some_and(|fault| event.at >= fault.span.from_us);
     let until = truncated.or_else(|| events.iter().position(is_later)).unwrap_or(0);
     let what = fault.map(|fault| &fault.text).or(truncated.map(|at| &events[at].label));
@@ -95,10 +95,10 @@ fn logs(told: &Told, Events { list: events, end, .. }: &Events) -> String {
         let state = events.iter().rev().find_map(|event| event.after.get(server))?;
         let entry = |own: &LogEntry| format!("{}@{} {}", own.index, own.term, own.value);
         let log = state.log.iter().map(entry).collect::<Vec<_>>().join(", ");
-        let at = told.run.seconds(events.last()?.at);
+        let at = sources.run.seconds(events.last()?.at);
         Some(format!("  {server} {when:6} {at:8.3} s  {log}; commitIndex {}", state.commit))
     };
-    let servers = told.run.servers();
+    let servers = sources.run.servers();
     let rows = servers.iter().flat_map(|server| parts.iter().filter_map(move |part| row(server, part)));
     lines(what.map(|what| format!("  {what}")).into_iter().chain(rows))
 }
@@ -112,13 +112,13 @@ fn shortened(all: &[String], most: usize) -> String {
     format!("{} … {}", all[..half].join(" "), all[all.len() - half..].join(" "))
 }
 
-fn commits(told: &Told, figures: &Figures) -> String {
+fn commits(sources: &Sources, figures: &Figures) -> String {
     let row = |own: &Commit| {
         let matched: Vec<_> = own.matched.iter().map(|(server, index)| format!("{server} {index}")).collect();
         let mark = if own.follows_commit_rule() { '✔' } else { '✗' };
         format!(
             "  {:8.3} s  {} in term {}: {} ⇨ {} (entry of term {}); matchIndex {}; quorum {} {mark}",
-            told.run.seconds(own.at_us),
+            sources.run.seconds(own.at_us),
             own.server,
             own.term,
             own.from,
@@ -141,19 +141,19 @@ fn commits(told: &Told, figures: &Figures) -> String {
     text
 }
 
-fn faults(told: &Told) -> String {
-    lines(told.judgements.faults.iter().flatten().map(|own| {
+fn faults(sources: &Sources) -> String {
+    lines(sources.judgements.faults.iter().flatten().map(|own| {
         let mark = if own.fired > 0 { '✔' } else { '✗' };
         let times = if own.fired == 1 { "once".into() } else { format!("{} times", grouped(own.fired)) };
         format!("  {mark} {}: fired {times}", own.fault)
     }))
 }
 
-fn leader_changes(told: &Told) -> String {
-    lines(told.findings.failovers.iter().map(|own| {
+fn leader_changes(sources: &Sources) -> String {
+    lines(sources.findings.failovers.iter().map(|own| {
         let next = match (&own.next, own.took_us()) {
             (Some(next), Some(took)) => {
-                let timeouts = float(took) / float(told.findings.election_timeout_us.max(1));
+                let timeouts = float(took) / float(sources.findings.election_timeout_us.max(1));
                 let after = match timeouts {
                     ..0.01 => "at once".to_string(),
                     _ => format!("after {timeouts:.2} election timeouts"),
@@ -162,16 +162,16 @@ fn leader_changes(told: &Told) -> String {
             }
             _ => "no new leader".into(),
         };
-        let (at, Failover { server, term, cause, .. }) = (told.run.seconds(own.at_us), own);
+        let (at, Failover { server, term, cause, .. }) = (sources.run.seconds(own.at_us), own);
         format!("  {at:8.3} s  {server} loses leadership of term {term}: {cause}; {next}")
     }))
 }
 
-fn clients(told: &Told) -> String {
-    let own = &told.findings.clients;
-    let (first, count) = &told.run.operations;
+fn clients(sources: &Sources) -> String {
+    let own = &sources.findings.clients;
+    let (first, count) = &sources.run.operations;
     let mut text = lines(first.iter().map(|own| {
-        let mut requests = told.run.requests.iter().filter(|(name, _)| !name.is_empty());
+        let mut requests = sources.run.requests.iter().filter(|(name, _)| !name.is_empty());
         let named = requests.find(|(_, named)| named.client == own.client);
         let name = named.map_or(String::new(), |(name, _)| format!(" (`{name}`)"));
         let outcome = match own.outcome {
@@ -179,7 +179,7 @@ fn clients(told: &Told) -> String {
             Outcome::Unknown => ": unknown",
             _ => "",
         };
-        let (at, key, text) = (told.run.seconds(own.start_us), &own.key, own.to_string());
+        let (at, key, text) = (sources.run.seconds(own.start_us), &own.key, own.to_string());
         let text = text.trim_end_matches(" ?");
         format!("  {at:8.3} s  client {}{name}, key {key}: {text}{outcome}", own.client)
     }));
@@ -198,15 +198,15 @@ fn clients(told: &Told) -> String {
             own.seconds
         );
     }
-    if let Some(judged) = told.judgements.linearizability.as_ref() {
+    if let Some(judged) = sources.judgements.linearizability.as_ref() {
         let _ = writeln!(text, "  linearizability: {}", judged.says);
         text += &lines(judged.picture.lines().map(|line| format!("  {line}").trim_end().to_string()));
     }
     text
 }
 
-fn reasons(told: &Told) -> String {
-    lines(told.verdict.reasons.iter().map(|own| {
+fn reasons(sources: &Sources) -> String {
+    lines(sources.verdict.reasons.iter().map(|own| {
         // The duration of the replay depends on the machine.
         let says = own.says.split(" replayed in ").next().unwrap_or_default();
         format!("  {} {}: {says}", own.mark(), own.what)

@@ -3,11 +3,11 @@
 //! A fault is the cause of an election only if it was in force when the candidate stopped hearing from the leader, and
 //! if it explains that silence. Without such a fault, the servers' own reason is the cause.
 
-use raftlab_check::format::float;
+use raftlab_units::format::float;
 
 use super::configurations::Configuration;
-use super::story::cut;
-use crate::run::fault_windows::{FaultKind, FaultWindow};
+use crate::run::fault_windows::{FaultKind, FaultWindow, cut_links};
+use crate::run::files::EventLine;
 use crate::run::read::Run;
 use crate::run::roles::Leadership;
 use crate::run::sample::Role;
@@ -132,7 +132,7 @@ impl<'a> Election<'a> {
             resigned: resigned.and_then(|own| Some(own.event.text.split_once(": ")?.1)),
             candidate: candidacy.map_or(&next.server, |own| &own.event.server),
             at_us: candidacy.map_or(until_us, |own| own.at_us),
-            is_transfer: candidacy.is_some_and(|own| own.event.text.contains("transfers leadership")),
+            is_transfer: candidacy.is_some_and(EventLine::is_transfer),
             timeout_us,
         }
     }
@@ -210,7 +210,7 @@ impl<'a> Election<'a> {
             };
         }
         let Some(fault) = &line.fault else { return line.names(leader).then_some(Explains::Delay) };
-        let cut = cut(fault, &self.run.servers());
+        let cut = cut_links(fault, &self.run.servers());
         let lost = cut.iter().filter(|(from, _)| from == leader).count();
         let unheard = cut.iter().filter(|(_, to)| to == leader).count();
         let voters = configurations.iter().rfind(|own| own.at_us <= window.span.from_us);

@@ -1,7 +1,6 @@
 //! Figures derived from the files of a run: leadership, failovers, resources of each server, clients, configurations.
 
-use raftlab_check::format::float;
-use raftlab_node::units;
+use raftlab_units::format::float;
 
 use super::configurations::{Configuration, configurations};
 use super::failovers::{Failover, failovers};
@@ -124,8 +123,8 @@ fn election_timeout_us(run: &Run) -> u64 {
     let flags = run.document.iter().flat_map(|document| &document.node_flags);
     let words: Vec<&str> = flags.flat_map(|flag| flag.split([' ', '='])).collect();
     let at = words.iter().position(|word| *word == "--election-timeout");
-    let timeout = at.and_then(|at| units::duration(words.get(at + 1)?).ok());
-    timeout.map_or(ELECTION_TIMEOUT_US, units::micros)
+    let timeout = at.and_then(|at| raftlab_units::duration(words.get(at + 1)?).ok());
+    timeout.map_or(ELECTION_TIMEOUT_US, raftlab_units::micros)
 }
 
 fn server_figures(run: &Run, timeline: &Timeline, leaderships: &[Leadership]) -> ServerFigures {

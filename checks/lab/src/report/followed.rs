@@ -1,8 +1,8 @@
 //! Consequences of each fault: the next leader, the time until a restarted server answers, a new configuration. And the
 //! results of the whole run.
 
-use raftlab_check::format::{duration, grouped, seconds};
 use raftlab_check::stream::Kind;
+use raftlab_units::format::{duration, grouped, latency, seconds};
 
 use super::Validation;
 use super::failovers::Failover;
@@ -12,7 +12,7 @@ use crate::run::files::FaultLine;
 use crate::run::measured::{Row, whole};
 use crate::run::read::Run;
 use crate::run::roles::leader_at;
-use crate::scenario::{Command, Expect, Expected, Fault, Word};
+use crate::scenario::{Command, Expect, Expected, ExpectedOutcome, Fault, Proposal};
 use raftlab_judge::history::Action;
 
 /// Maximum time between the line of a membership change in `faults.jsonl` and a server's report of the new
@@ -42,10 +42,10 @@ pub fn results(run: &Run, findings: &Findings, validation: Option<&Validation>) 
         }
         _ => None,
     };
-    let latency = |row: &Row| format!("{:.2} ms", row.read_p50_us.mean / 1000.0);
+    let median = |row: &Row| latency(row.read_p50_us.mean);
     let rate = |row: &Row| whole(row.operations_per_second.mean);
     let all = [
-        measured(run, "Median of reads", |clients| clients == 1, latency),
+        measured(run, "Median of reads", |clients| clients == 1, median),
         measured(run, "Reads per second of several clients", |clients| clients > 1, rate),
         failed(run),
         truncated,
@@ -90,7 +90,7 @@ fn expected(run: &Run) -> impl Iterator<Item = (usize, &Expect)> {
 /// Names a request that the scenario expected to fail.
 fn failed(run: &Run) -> Option<String> {
     expected(run).find_map(|(_, expect)| {
-        let Expected::Outcome { name, outcome: Word::Failed } = &expect.what else { return None };
+        let Expected::Outcome { name, outcome: ExpectedOutcome::Failed } = &expect.what else { return None };
         let (_, request) = run.requests.iter().find(|(own, _)| own == name)?;
         let what = if request.action == Action::Get { "read" } else { "write" };
         Some(format!("The {what} of {} fails", request.key))
@@ -199,7 +199,7 @@ fn started(run: &Run, fault: &FaultLine) -> String {
 }
 
 fn changed(run: &Run, findings: &Findings, fault: &FaultLine) -> String {
-    if fault.text.starts_with("move-leader") {
+    if matches!(fault.fault, Some(Fault::Propose(Proposal::MoveLeader(_)))) {
         let mut later = findings.leaderships.iter().filter(|own| own.span.from_us >= fault.at_us());
         let next = later.find(|own| Some(&own.server) == fault.server.as_ref());
         return next.map_or("was not elected".into(), |own| {

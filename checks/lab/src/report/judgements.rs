@@ -95,8 +95,8 @@ pub fn options(dir: &Path) -> Result<Options, Failure> {
         let line: FaultLine = serde_json::from_str(line).map_err(|error| wrong(&error))?;
         options.has_other_initial_voters |= line.verb == "edit";
         options.faults.extend(FaultKind::of(&line).map(|_| line.at_us()));
-        if let (Some(server), Some(life)) = (line.server, line.incarnation) {
-            options.killed.insert((server_name(&server).map_err(|error| wrong(&error))?, life));
+        if let (Some(server), Some(incarnation)) = (line.server, line.incarnation) {
+            options.killed.insert((server_name(&server).map_err(|error| wrong(&error))?, incarnation));
         }
     }
     Ok(options)
@@ -120,7 +120,7 @@ pub fn validation(report: Report) -> Validation {
         "{}: {} servers, {} incarnations, {} steps replayed in {:.1} s",
         report.summary(),
         totals.servers,
-        totals.lives,
+        totals.incarnations,
         totals.steps,
         report.seconds
     );

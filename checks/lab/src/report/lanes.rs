@@ -9,7 +9,7 @@ mod frame;
 use self::canvas::{Anchor, Area, width};
 use self::frame::{EVERYWHERE, Frame, LEFT, RIGHT, Swatch};
 pub use self::frame::{pack, time_step};
-use super::Told;
+use super::Sources;
 use crate::run::roles::{RoleInterval, State, Timeline};
 use crate::run::sample::Role;
 
@@ -19,14 +19,14 @@ const STYLE: &str = include_str!("lanes/lanes.css");
 const BAR: f64 = 18.0;
 
 /// Draws the chart as a standalone file.
-pub fn draw(told: &Told) -> String {
-    let svg = lanes(told);
+pub fn draw(sources: &Sources) -> String {
+    let svg = lanes(sources);
     let at = svg.find('>').map_or(0, |at| at + 1);
     format!("{}\n<style>\n{STYLE}</style>{}", &svg[..at], &svg[at..])
 }
 
-fn lanes(told: &Told) -> String {
-    let mut frame = Frame::new(told);
+fn lanes(sources: &Sources) -> String {
+    let mut frame = Frame::new(sources);
     let role = |class: &str, word: &str| (Swatch::Box(format!("lv-role {class}")), word.to_string());
     let mut entries = vec![
         role("lv-leader", "leader"),
@@ -34,22 +34,22 @@ fn lanes(told: &Told) -> String {
         role("lv-follower", "follower"),
         (Swatch::Sign("✗", "lv-cross"), "ends".into()),
     ];
-    if told.findings.timelines.iter().any(|lane| !is_dense(lane) && !lane.starts.is_empty()) {
+    if sources.findings.timelines.iter().any(|lane| !is_dense(lane) && !lane.starts.is_empty()) {
         entries.push((Swatch::Sign("▲", "lv-start"), "starts".into()));
     }
     frame.legend(&entries);
-    for lane in &told.findings.timelines {
+    for lane in &sources.findings.timelines {
         let top = frame.y;
         terms(&mut frame, lane, top);
         bars(&mut frame, lane, top + 14.0);
         let bands =
-            told.findings.fault_windows.iter().filter(|band| band.server.as_ref() == Some(&lane.server));
+            sources.findings.fault_windows.iter().filter(|band| band.server.as_ref() == Some(&lane.server));
         let bands: Vec<_> = bands.collect();
         let rows = if bands.is_empty() { 0.0 } else { frame.faults(&bands, top + 14.0 + BAR + 4.0) };
         frame.y = top + 14.0 + BAR + 4.0 + rows * 13.0 + 12.0;
     }
     let everywhere: Vec<_> =
-        told.findings.fault_windows.iter().filter(|band| band.server.is_none()).collect();
+        sources.findings.fault_windows.iter().filter(|band| band.server.is_none()).collect();
     if !everywhere.is_empty() {
         frame.canvas.text((LEFT - 8.0, frame.y + 10.0), Anchor::End, "lv-faint", EVERYWHERE);
         let rows = frame.faults(&everywhere, frame.y);
@@ -63,13 +63,13 @@ fn lanes(told: &Told) -> String {
 /// Writes the number of each new term, if the previous number leaves room.
 fn terms(frame: &mut Frame, lane: &Timeline, top: f64) {
     let (mut before, mut free) = (None, LEFT - 1.0);
-    for stay in &lane.intervals {
-        let State::Up { term, .. } = stay.state else { continue };
+    for interval in &lane.intervals {
+        let State::Up { term, .. } = interval.state else { continue };
         if before == Some(term) {
             continue;
         }
         before = Some(term);
-        let (x, text) = (frame.x(stay.span.from_us), term.to_string());
+        let (x, text) = (frame.x(interval.span.from_us), term.to_string());
         let end = x + width(&text, 10.0) + 6.0;
         if x >= free && end < RIGHT + 12.0 {
             frame.canvas.line((x, top + 3.0), (x, top + 14.0), "lv-tick");
@@ -83,8 +83,8 @@ fn bars(frame: &mut Frame, lane: &Timeline, y: f64) {
     frame.canvas.open("lv-lane");
     frame.canvas.text((LEFT - 10.0, y + 13.0), Anchor::End, "lv-server", &lane.server);
     frame.canvas.line((LEFT, y + BAR / 2.0), (RIGHT, y + BAR / 2.0), "lv-base");
-    for stay in &lane.intervals {
-        bar(frame, lane, stay, y);
+    for interval in &lane.intervals {
+        bar(frame, lane, interval, y);
     }
     for silence in &lane.silences {
         let (from, to) = (frame.x(silence.from_us), frame.x(silence.until_us));
@@ -117,16 +117,17 @@ fn is_dense(lane: &Timeline) -> bool {
     lane.ends.len() > 8
 }
 
-fn bar(frame: &mut Frame, lane: &Timeline, stay: &RoleInterval, y: f64) {
-    let State::Up { role, term } = stay.state else { return };
-    let (from, to) = (frame.x(stay.span.from_us), frame.x(stay.span.until_us));
+fn bar(frame: &mut Frame, lane: &Timeline, interval: &RoleInterval, y: f64) {
+    let State::Up { role, term } = interval.state else { return };
+    let (from, to) = (frame.x(interval.span.from_us), frame.x(interval.span.until_us));
     let area = Area { x: from, y, width: (to - from).max(1.0), height: BAR };
     let class = match role {
         Role::Leader => "lv-role lv-leader",
         Role::Candidate | Role::PreCandidate => "lv-role lv-candidate",
         Role::Follower => "lv-role lv-follower",
     };
-    let (since, until) = (frame.run.seconds(stay.span.from_us), frame.run.seconds(stay.span.until_us));
+    let (since, until) =
+        (frame.run.seconds(interval.span.from_us), frame.run.seconds(interval.span.until_us));
     let title = format!("{}: {} in term {term}, {since:.2} s to {until:.2} s", lane.server, role.name());
     frame.canvas.rect(area, class, &title);
     if role != Role::Leader {

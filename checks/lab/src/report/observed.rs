@@ -6,10 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hasher};
 
-use raftlab_check::format::grouped;
 use raftlab_check::stream::{Event, Kind, LogEntry, Mark, Role, ServerState};
 use raftlab_check::verdict::{Verdict, exit};
 use raftlab_judge::journals::{Commit, Events, Figures, ServerFigures};
+use raftlab_units::format::grouped;
 
 use super::{Judged, Validation};
 use crate::run::disk_log::DiskWrite;

@@ -2,27 +2,27 @@
 
 use std::fmt::Write as _;
 
-use super::Told;
+use super::Sources;
 
 /// Returns the commands that repeat the run, check it, and write its report.
-pub fn commands(told: &Told) -> Vec<String> {
-    let dir = told.dir.display();
+pub fn commands(sources: &Sources) -> Vec<String> {
+    let dir = sources.dir.display();
     // Only raftlab's own journals can be replayed.
-    let is_own = told.run.document.as_ref().is_none_or(|document| document.system.is_none());
+    let is_own = sources.run.document.as_ref().is_none_or(|document| document.system.is_none());
     let validate = is_own.then(|| format!("lab validate {dir}"));
-    [start(told)].into_iter().chain(validate).chain([format!("lab report {dir}")]).collect()
+    [start(sources)].into_iter().chain(validate).chain([format!("lab report {dir}")]).collect()
 }
 
 /// Returns the script. Without an argument, it repeats the run; with `judge`, it checks the files in its own directory
 /// again.
-pub fn draw(told: &Told) -> String {
-    let start = start(told);
+pub fn draw(sources: &Sources) -> String {
+    let start = start(sources);
     let start = start.strip_prefix("lab ").map_or(start.clone(), |rest| format!("\"$LAB\" {rest}"));
     let mut faults = String::new();
-    for fault in &told.run.faults {
+    for fault in &sources.run.faults {
         let server = fault.server.as_deref().unwrap_or("all");
         let text: String = fault.text.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
-        let at = told.run.seconds(fault.at_us());
+        let at = sources.run.seconds(fault.at_us());
         let _ = writeln!(faults, "#   {at:>8.2} s  {:8} {server:4} {text}", fault.verb);
     }
     if faults.is_empty() {
@@ -47,8 +47,8 @@ pub fn draw(told: &Told) -> String {
 }
 
 /// Returns the command line of the run, with its seed.
-fn start(told: &Told) -> String {
-    let Some(document) = &told.run.document else { return "lab up".into() };
+fn start(sources: &Sources) -> String {
+    let Some(document) = &sources.run.document else { return "lab up".into() };
     // A line break in the file must not become a second command.
     let command: String = document.command.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
     if command.contains("--seed") { command } else { format!("{command} --seed {}", document.seed) }

@@ -5,19 +5,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use raftlab_check::format::float;
 use raftlab_check::stream::{
     self, Curve, Detail, Event, Fault, Kind, Mark, ServerState, Status, Stream, Unit,
 };
 use raftlab_check::verdict::Verdict;
+use raftlab_units::format::float;
 
 use super::followed::{followed, results};
-use super::{Judged, Told, captured, rerun};
-use crate::run::fault_windows::{FaultKind, FaultWindow};
+use super::{Judged, Sources, captured, rerun};
+use crate::run::fault_windows::{FaultKind, FaultWindow, cut_links};
 use crate::run::files::FaultLine;
 use crate::run::read::sort_names;
 use crate::run::sample::{Role, Sample};
-use crate::scenario;
 use raftlab_judge::history::{Action, Operation, Outcome};
 
 /// Maximum number of events. In a longer list, only elections, faults, truncations and requests stay.
@@ -30,16 +29,16 @@ const POINTS_MAX: usize = 400;
 const LINES_MAX: usize = 1000;
 
 /// Returns the events of a run as the viewer shows them.
-pub fn stream(told: &Told) -> Stream {
-    let run = told.run;
+pub fn stream(sources: &Sources) -> Stream {
+    let run = sources.run;
     let since = |at: u64| at.saturating_sub(run.start_us);
-    let replayed = told.judgements.validation.as_ref().map(|own| &own.events);
+    let replayed = sources.judgements.validation.as_ref().map(|own| &own.events);
     // Starts already have events. Faults come first in the list, so that at equal times they precede their effects.
     let faults = run.faults.iter().enumerate().filter(|(_, fault)| fault.verb != "start");
-    let mut events: Vec<Event> = faults.map(|(at, fault)| fault_event(told, at, fault)).collect();
+    let mut events: Vec<Event> = faults.map(|(at, fault)| fault_event(sources, at, fault)).collect();
     for (_, request) in &run.requests {
         events.extend(request_events(request));
-        if let (Some(violation), Some(answer)) = (stale_read(told, request), events.last_mut()) {
+        if let (Some(violation), Some(answer)) = (stale_read(sources, request), events.last_mut()) {
             (answer.mark, answer.violation) = (Some(Mark::Violation), Some(violation));
         }
     }
@@ -70,28 +69,28 @@ pub fn stream(told: &Told) -> Stream {
     // The story begins when the first servers are running.
     let starts = events.iter().take_while(|event| event.kind == Kind::Restart).count();
     initial.extend(events.drain(..starts).flat_map(|event| event.after));
-    let (summary, says) = (summary(told), told.verdict.says.as_str());
+    let (summary, says) = (summary(sources), sources.verdict.says.as_str());
     let others =
         says.strip_prefix(summary[0].as_str()).map(|others| others.trim_start_matches("; also failed: "));
     let mut stream = Stream {
         schema: stream::SCHEMA.to_string(),
-        title: title(told),
+        title: title(sources),
         verdict: Some(stream::Verdict {
-            name: told.verdict.verdict.to_string(),
+            name: sources.verdict.verdict.to_string(),
             text: others.unwrap_or(says).to_string(),
         }),
         summary,
-        about: comment(told).1,
+        about: comment(sources).1,
         unit: Unit::Us,
         focus: focus(&events, run.measured.is_some()),
         initial,
         servers,
         in_flight: Vec::new(),
         events,
-        faults: told.findings.fault_windows.iter().map(|window| fault(told, window)).collect(),
-        curves: curves(told),
+        faults: sources.findings.fault_windows.iter().map(|window| fault(sources, window)).collect(),
+        curves: curves(sources),
         notes,
-        details: details(told),
+        details: details(sources),
     };
     set_status(&mut stream);
     if stream.events.len() > EVENTS_MAX && replayed.is_none_or(|events| events.all_from.is_none()) {
@@ -160,15 +159,15 @@ fn focus(events: &[Event], has_measurements: bool) -> Option<u64> {
     violated.or(truncated).or(failed).or(written).map(|event| event.at)
 }
 
-fn title(told: &Told) -> String {
-    let scenario = told.run.document.as_ref().and_then(|document| document.scenario.clone());
+fn title(sources: &Sources) -> String {
+    let scenario = sources.run.document.as_ref().and_then(|document| document.scenario.clone());
     scenario.unwrap_or_else(|| "a live cluster".to_string())
 }
 
 /// Returns the comment at the start of the scenario: its headline, and the explanation below.
-fn comment(told: &Told) -> (String, String) {
+fn comment(sources: &Sources) -> (String, String) {
     let script =
-        told.run.document.as_ref().and_then(|document| document.script.as_deref()).unwrap_or_default();
+        sources.run.document.as_ref().and_then(|document| document.script.as_deref()).unwrap_or_default();
     let lines: Vec<_> = script.lines().map_while(|line| line.strip_prefix('#')).map(str::trim).collect();
     let mut paragraphs = lines.split(|line| line.is_empty()).map(|paragraph| paragraph.join(" "));
     (paragraphs.next().unwrap_or_default(), paragraphs.collect::<Vec<_>>().join(" "))
@@ -176,17 +175,17 @@ fn comment(told: &Told) -> (String, String) {
 
 /// Returns the headline, and the results that the verdict does not name. The headline is that of the scenario, or else
 /// the first violation.
-fn summary(told: &Told) -> Vec<String> {
-    let (headline, _) = comment(told);
-    let headline = match (&*headline, told.verdict.verdict) {
+fn summary(sources: &Sources) -> Vec<String> {
+    let (headline, _) = comment(sources);
+    let headline = match (&*headline, sources.verdict.verdict) {
         ("", Verdict::Violated) => {
-            told.verdict.says.split("; also failed: ").next().unwrap_or_default().to_string()
+            sources.verdict.says.split("; also failed: ").next().unwrap_or_default().to_string()
         }
-        ("", _) => title(told),
+        ("", _) => title(sources),
         _ => headline,
     };
-    let results = results(told.run, told.findings, told.judgements.validation.as_ref()).into_iter();
-    let others = results.filter(|text| !told.verdict.says.contains(text)).map(|text| text + ".");
+    let results = results(sources.run, sources.findings, sources.judgements.validation.as_ref()).into_iter();
+    let others = results.filter(|text| !sources.verdict.says.contains(text)).map(|text| text + ".");
     [headline].into_iter().chain(others).collect()
 }
 
@@ -194,12 +193,12 @@ fn event(at: u64, kind: Kind, server: Option<String>, label: String) -> Event {
     Event { at, kind, server, label, ..Event::default() }
 }
 
-fn fault_event(told: &Told, at: usize, line: &FaultLine) -> Event {
+fn fault_event(sources: &Sources, at: usize, line: &FaultLine) -> Event {
     let kind = match FaultKind::of(line) {
         Some(FaultKind::Down) => Kind::Crash,
         _ => Kind::Fault,
     };
-    let consequence = followed(told.run, told.findings, at);
+    let consequence = followed(sources.run, sources.findings, at);
     Event {
         because: Some(consequence).filter(|text| !text.is_empty()).into_iter().collect(),
         mark: FaultKind::of(line).map(|_| Mark::Fault),
@@ -235,9 +234,9 @@ fn request_events(request: &Operation) -> Vec<Event> {
 
 /// Returns the violation if a read returned an old value: a newer one was acknowledged before the read started. All servers
 /// that were leaders then are involved.
-fn stale_read(told: &Told, read: &Operation) -> Option<stream::Violation> {
+fn stale_read(sources: &Sources, read: &Operation) -> Option<stream::Violation> {
     let Outcome::Read(value) = &read.outcome else { return None };
-    let same_key = told.run.requests.iter().map(|(_, own)| own).filter(|own| own.key == read.key);
+    let same_key = sources.run.requests.iter().map(|(_, own)| own).filter(|own| own.key == read.key);
     let writes = same_key.filter_map(|own| match (&own.action, &own.outcome) {
         (Action::Put(value), _) => Some((Some(value), own)),
         (Action::Delete, _) => Some((None, own)),
@@ -245,10 +244,10 @@ fn stale_read(told: &Told, read: &Operation) -> Option<stream::Violation> {
         _ => None,
     });
     // The read may have seen any write of this value that started before the read ended. Initially, a key has no value.
-    let sources = writes
+    let seen = writes
         .clone()
         .filter(|(written, own)| *written == value.as_ref() && Some(own.start_us) <= read.end_us);
-    let written_us = sources.map(|(_, own)| own.end_us.unwrap_or(u64::MAX)).max();
+    let written_us = seen.map(|(_, own)| own.end_us.unwrap_or(u64::MAX)).max();
     let replaceable_us = written_us.or(value.is_none().then_some(0))?;
     let (newer, _) = writes.clone().find(|(_, own)| {
         own.is_done() && own.start_us >= replaceable_us && own.end_us.is_some_and(|end| end < read.start_us)
@@ -256,16 +255,16 @@ fn stale_read(told: &Told, read: &Operation) -> Option<stream::Violation> {
     let [value, newer] = [value.as_ref(), newer].map(|value| value.map_or("nothing", String::as_str));
     let key = &read.key;
     let text = format!("the client reads {key} = {value}, but {key} = {newer} was confirmed before");
-    let leaders = told.findings.leaderships.iter().filter(|own| own.span.covers(read.start_us));
+    let leaders = sources.findings.leaderships.iter().filter(|own| own.span.covers(read.start_us));
     let mut servers: Vec<_> = leaders.map(|own| own.server.clone()).collect();
     sort_names(&mut servers);
     Some(stream::Violation { property: "linearizability".to_string(), text, servers })
 }
 
-fn fault(told: &Told, window: &FaultWindow) -> Fault {
-    let since = |at: u64| at.saturating_sub(told.run.start_us);
-    let typed = told.run.faults[window.fault].fault.as_ref();
-    let is_over = window.span.until_us < told.run.end_us;
+fn fault(sources: &Sources, window: &FaultWindow) -> Fault {
+    let since = |at: u64| at.saturating_sub(sources.run.start_us);
+    let typed = sources.run.faults[window.fault].fault.as_ref();
+    let is_over = window.span.until_us < sources.run.end_us;
     let servers: Vec<String> = match typed {
         Some(fault) if window.server.is_none() => fault.servers().iter().map(ToString::to_string).collect(),
         _ => window.server.iter().cloned().collect(),
@@ -275,28 +274,9 @@ fn fault(told: &Told, window: &FaultWindow) -> Fault {
         from: since(window.span.from_us),
         to: is_over.then(|| since(window.span.until_us)),
         text: window.text.clone(),
-        cut: typed.map_or(Vec::new(), |fault| cut(fault, &told.run.servers())),
+        cut: typed.map_or(Vec::new(), |fault| cut_links(fault, &sources.run.servers())),
         servers,
     }
-}
-
-/// Returns the links that a fault cuts: sender and receiver.
-pub fn cut(fault: &scenario::Fault, all: &[String]) -> Vec<(String, String)> {
-    let names = |side: &[scenario::Target]| side.iter().map(ToString::to_string).collect::<Vec<_>>();
-    let (from, to, is_one_way) = match fault {
-        scenario::Fault::Partition { from, to, is_one_way } => (names(from), names(to), *is_one_way),
-        scenario::Fault::Isolate(server) => {
-            let name = server.to_string();
-            (vec![name.clone()], all.iter().filter(|other| **other != name).cloned().collect(), false)
-        }
-        scenario::Fault::Link { from, to, fault, is_one_way } if fault.cut => {
-            (vec![from.to_string()], vec![to.to_string()], *is_one_way)
-        }
-        _ => return Vec::new(),
-    };
-    let there = from.iter().flat_map(|from| to.iter().map(move |to| (from.clone(), to.clone())));
-    let back = there.clone().filter(|_| !is_one_way).map(|(from, to)| (to, from));
-    there.chain(back).collect()
 }
 
 /// Marks crashed servers as down in the states that the events show, until they restart.
@@ -351,10 +331,10 @@ fn explain_timeouts(events: &mut [Event]) {
     }
 }
 
-fn curves(told: &Told) -> Vec<Curve> {
-    let since = |at: u64| at.saturating_sub(told.run.start_us);
+fn curves(sources: &Sources) -> Vec<Curve> {
+    let since = |at: u64| at.saturating_sub(sources.run.start_us);
     let mut curves = Vec::new();
-    if told.run.load.iter().all(|second| second.done + second.failed + second.unknown == 0) {
+    if sources.run.load.iter().all(|second| second.done + second.failed + second.unknown == 0) {
         return curves;
     }
     {
@@ -362,7 +342,7 @@ fn curves(told: &Told) -> Vec<Curve> {
                        name: &str,
                        unit: &str,
                        read: &dyn Fn(&crate::run::files::Second) -> Option<f64>| {
-            let points = told.run.load.iter().map(|second| (since(second.at_us), read(second))).collect();
+            let points = sources.run.load.iter().map(|second| (since(second.at_us), read(second))).collect();
             curves.push(Curve { chart: chart.into(), name: name.into(), unit: unit.into(), points });
         };
         add("Requests per second", "done", "", &|second| Some(float(second.done)));
@@ -376,8 +356,8 @@ fn curves(told: &Told) -> Vec<Curve> {
         });
     }
     let mut gauge = |chart: &str, unit: &str, read: &dyn Fn(&Sample) -> Option<f64>| {
-        for server in told.run.servers() {
-            let samples = told.run.samples.iter().filter(|sample| sample.server == server);
+        for server in sources.run.servers() {
+            let samples = sources.run.samples.iter().filter(|sample| sample.server == server);
             let points: Vec<_> = samples.map(|sample| (since(sample.at_us), read(sample))).collect();
             if points.iter().any(|(_, value)| value.is_some_and(|value| value > 0.0)) {
                 curves.push(Curve { chart: chart.into(), name: server, unit: unit.into(), points });
@@ -394,20 +374,20 @@ fn curves(told: &Told) -> Vec<Curve> {
     curves
 }
 
-fn details(told: &Told) -> Vec<Detail> {
-    let checks = told.verdict.reasons.iter().map(|reason| {
+fn details(sources: &Sources) -> Vec<Detail> {
+    let checks = sources.verdict.reasons.iter().map(|reason| {
         let name = &reason.what;
         format!("{} {name}: {}", reason.mark(), reason.says)
     });
-    let judged = told.judgements.validation.iter().flat_map(|own| &own.properties);
+    let judged = sources.judgements.validation.iter().flat_map(|own| &own.properties);
     let not_judged = judged.filter(|own| own.holds.is_none()).map(|own| {
         let Judged { name, says, .. } = own;
         format!("· {name}: not judged, {says}")
     });
-    let replay = told.judgements.validation.iter().flat_map(|own| own.lines.iter().cloned());
-    let defects = told.run.files.iter().flat_map(|file| file.defects.iter().cloned());
-    let measured = told.run.measured.as_ref().map_or(String::new(), ToString::to_string);
-    let evidence = captured::draw(told);
+    let replay = sources.judgements.validation.iter().flat_map(|own| own.lines.iter().cloned());
+    let defects = sources.run.files.iter().flat_map(|file| file.defects.iter().cloned());
+    let measured = sources.run.measured.as_ref().map_or(String::new(), ToString::to_string);
+    let evidence = captured::draw(sources);
     let mut lines: Vec<_> = evidence.lines().take(LINES_MAX).map(ToString::to_string).collect();
     if evidence.lines().nth(LINES_MAX).is_some() {
         lines.push("… the rest is in evidence.txt".to_string());
@@ -418,7 +398,7 @@ fn details(told: &Told) -> Vec<Detail> {
         ("Replay of the servers' journals", replay.collect()),
         ("Files that are missing or damaged", defects.collect()),
         ("Evidence", lines),
-        ("Repeat it", rerun::commands(told)),
+        ("Repeat it", rerun::commands(sources)),
     ];
     let detail = |(title, lines): (&str, Vec<String>)| Detail { title: title.to_string(), lines };
     details.into_iter().filter(|(_, lines)| !lines.is_empty()).map(detail).collect()

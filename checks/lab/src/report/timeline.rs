@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use super::Told;
+use super::Sources;
 use crate::run::roles::{State, Timeline};
 
 /// Schema of `trace.jsonl`.
@@ -54,8 +54,8 @@ struct Line<'a> {
 /// # Panics
 ///
 /// Never: plain data can always be serialized.
-pub fn draw(told: &Told) -> String {
-    let document = told.run.document.as_ref();
+pub fn draw(sources: &Sources) -> String {
+    let document = sources.run.document.as_ref();
     let header = Header {
         schema: SCHEMA,
         version: env!("CARGO_PKG_VERSION"),
@@ -63,22 +63,22 @@ pub fn draw(told: &Told) -> String {
         command: document.map(|document| document.command.as_str()),
         seed: document.map(|document| document.seed),
         node_flags: document.map_or(&[], |document| &document.node_flags),
-        servers: told.findings.timelines.iter().map(|own| own.server.clone()).collect(),
-        started_at_us: told.run.start_us,
-        started_unix_us: told.run.unix_us(told.run.start_us),
-        ended_at_us: told.run.end_us,
+        servers: sources.findings.timelines.iter().map(|own| own.server.clone()).collect(),
+        started_at_us: sources.run.start_us,
+        started_unix_us: sources.run.unix_us(sources.run.start_us),
+        ended_at_us: sources.run.end_us,
     };
     let mut text = serde_json::to_string(&header).expect("plain data is JSON") + "\n";
-    for line in lines(told) {
+    for line in lines(sources) {
         text += &serde_json::to_string(&line).expect("plain data is JSON");
         text.push('\n');
     }
     text
 }
 
-fn lines<'a>(told: &'a Told) -> Vec<Line<'a>> {
-    let run = told.run;
-    let mut changes = changes(&told.findings.timelines);
+fn lines<'a>(sources: &'a Sources) -> Vec<Line<'a>> {
+    let run = sources.run;
+    let mut changes = changes(&sources.findings.timelines);
     let line = |at_us, server, source, kind, text| Line {
         step: 0,
         at_us,
@@ -119,12 +119,12 @@ fn lines<'a>(told: &'a Told) -> Vec<Line<'a>> {
     }
     // The sort is stable: at the same time, faults come first and samples last.
     lines.sort_by_key(|(_, line)| line.at_us);
-    number(told, &mut lines);
+    number(sources, &mut lines);
     lines.into_iter().map(|(_, line)| line).collect()
 }
 
 /// Numbers the lines, and sets the fault that caused each new leadership.
-fn number(told: &Told, lines: &mut [(Option<usize>, Line)]) {
+fn number(sources: &Sources, lines: &mut [(Option<usize>, Line)]) {
     let mut steps = BTreeMap::new();
     for (at, (fault, line)) in lines.iter_mut().enumerate() {
         line.step = at + 1;
@@ -132,7 +132,7 @@ fn number(told: &Told, lines: &mut [(Option<usize>, Line)]) {
             steps.insert(*fault, line.step);
         }
     }
-    for failover in &told.findings.failovers {
+    for failover in &sources.findings.failovers {
         let (Some(next), Some(fault)) = (&failover.next, failover.fault) else { continue };
         let is_next = |line: &Line| {
             line.kind == "role" && line.server == Some(&next.server) && line.at_us == next.span.from_us

@@ -6,9 +6,9 @@
 
 use std::collections::BTreeMap;
 
-use raftlab_check::format::{grouped, seconds};
 use raftlab_check::verdict::{Verdict, exit};
 use raftlab_node::chaos::FaultCount;
+use raftlab_units::format::{grouped, seconds};
 
 use super::findings::Findings;
 use super::followed::results;

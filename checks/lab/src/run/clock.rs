@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use raftlab_node::units::micros;
+use raftlab_units::micros;
 use serde::{Deserialize, Serialize};
 
 /// Maximum time in which both clocks are read, in microseconds.

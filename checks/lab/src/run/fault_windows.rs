@@ -5,7 +5,7 @@ use raftlab_node::chaos::{DiskFault, LinkFault};
 use super::clock::Span;
 use super::files::FaultLine;
 use super::read::Run;
-use crate::scenario::Fault;
+use crate::scenario::{Fault, Target};
 
 /// The part of a server that a fault affects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -142,4 +142,23 @@ fn is_same_link(one: &FaultLine, other: &FaultLine) -> bool {
         }
         _ => false,
     }
+}
+
+/// Returns the links that a fault cuts: sender and receiver.
+pub fn cut_links(fault: &Fault, all: &[String]) -> Vec<(String, String)> {
+    let names = |side: &[Target]| side.iter().map(ToString::to_string).collect::<Vec<_>>();
+    let (from, to, is_one_way) = match fault {
+        Fault::Partition { from, to, is_one_way } => (names(from), names(to), *is_one_way),
+        Fault::Isolate(server) => {
+            let name = server.to_string();
+            (vec![name.clone()], all.iter().filter(|other| **other != name).cloned().collect(), false)
+        }
+        Fault::Link { from, to, fault, is_one_way } if fault.cut => {
+            (vec![from.to_string()], vec![to.to_string()], *is_one_way)
+        }
+        _ => return Vec::new(),
+    };
+    let there = from.iter().flat_map(|from| to.iter().map(move |to| (from.clone(), to.clone())));
+    let back = there.clone().filter(|_| !is_one_way).map(|(from, to)| (to, from));
+    there.chain(back).collect()
 }

@@ -19,7 +19,7 @@ use std::sync::{Mutex, PoisonError};
 
 use raftlab_check::failure::Failure;
 use raftlab_node::api::EventDocument;
-use raftlab_node::units::micros;
+use raftlab_units::micros;
 use serde::{Deserialize, Serialize};
 
 use super::clock::Moment;
@@ -232,6 +232,11 @@ impl EventLine {
         // `leader ⇨ follower in term 3: …`, or `follower moves to term 3: …`.
         let role = self.event.text.split('⇨').next_back().filter(|_| self.event.kind == "role")?;
         Role::of(role.split_whitespace().next()?)
+    }
+
+    /// Returns whether the server starts an election because its leader asked it to.
+    pub fn is_transfer(&self) -> bool {
+        self.event.text.contains("transfers leadership")
     }
 
     /// Returns the leader, if the server learned in this event who leads.

@@ -22,7 +22,7 @@ pub struct Narrator {
     /// All printed lines.
     lines: Mutex<Vec<String>>,
     /// The configurations printed so far.
-    told: Mutex<Configurations>,
+    narrated: Mutex<Configurations>,
 }
 
 /// Member lists that were printed so far, in order, and the position of the one that each server reported last.
@@ -57,7 +57,7 @@ impl Where {
 impl Narrator {
     /// Creates a narrator. The run starts now, and printed times count from this moment.
     pub fn new(to: Where, clock: Clock) -> Narrator {
-        Narrator { started: clock.now(), clock, to, lines: Mutex::default(), told: Mutex::default() }
+        Narrator { started: clock.now(), clock, to, lines: Mutex::default(), narrated: Mutex::default() }
     }
 
     /// Returns the current time.
@@ -99,22 +99,22 @@ impl Narrator {
     /// least with any majority of the previous configuration. It is printed only for the first server that adopts it,
     /// and again for the first one that returns to it.
     pub fn say_members(&self, who: &str, members: &str) {
-        let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
-        let at = told.all.iter().rposition(|known| known == members);
-        let before = told.by.get(who).copied();
+        let mut narrated = self.narrated.lock().unwrap_or_else(PoisonError::into_inner);
+        let at = narrated.all.iter().rposition(|known| known == members);
+        let before = narrated.by.get(who).copied();
         if let Some(at) = at.filter(|at| before.is_none_or(|before| *at > before)) {
-            told.by.insert(who.to_string(), at);
+            narrated.by.insert(who.to_string(), at);
             return;
         }
         let now = Electorate::parse(members);
-        let shares = told.all.last().map_or(String::new(), |last| {
+        let shares = narrated.all.last().map_or(String::new(), |last| {
             let shared = Electorate::parse(last).min_overlap(&now);
             format!("; old and new majorities share at least {shared}")
         });
-        let at = told.all.len();
-        told.all.push(members.to_string());
-        told.by.insert(who.to_string(), at);
-        drop(told);
+        let at = narrated.all.len();
+        narrated.all.push(members.to_string());
+        narrated.by.insert(who.to_string(), at);
+        drop(narrated);
         self.say(who, &format!("{members}: {now}{shares}"));
     }
 

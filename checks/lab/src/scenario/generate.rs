@@ -5,9 +5,9 @@
 
 use std::time::Duration;
 
-use raftlab_check::format::float;
 use raftlab_core::NodeId;
 use raftlab_node::chaos::{DiskFault, LinkFault};
+use raftlab_units::format::float;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 

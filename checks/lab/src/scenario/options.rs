@@ -47,7 +47,7 @@ pub fn one_way(words: &mut Words<'_>) -> Result<bool, Mistake> {
 /// Parses the faults of a link, at least one, and `one-way`.
 pub fn link(words: &mut Words<'_>) -> Result<(LinkFault, bool), Mistake> {
     let (mut fault, mut is_one_way) = (LinkFault::default(), false);
-    let mut told = words.clone();
+    let mut rest = words.clone();
     each(words, &["drop", "delay", "jitter", "duplicate", "one-way"], |name, words| {
         match name {
             "drop" => fault.drop = words.share()?,
@@ -60,7 +60,7 @@ pub fn link(words: &mut Words<'_>) -> Result<(LinkFault, bool), Mistake> {
     })?;
     if fault == LinkFault::default() {
         let nothing = "a fault of the link";
-        return Err(match told.next(nothing) {
+        return Err(match rest.next(nothing) {
             Err(mistake) => mistake,
             Ok(word) => Mistake::new(
                 word.column,

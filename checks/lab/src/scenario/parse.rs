@@ -10,8 +10,8 @@ use raftlab_node::peers::server_name;
 use super::error::{Mistake, ScenarioError};
 use super::words::{Word, Words};
 use super::{
-    Command, Expect, Expected, Fault, Group, Load, Member, Operate, Proposal, Scenario, Step, Target, VERBS,
-    Verb, Violation, Word as Told,
+    Command, Expect, Expected, ExpectedOutcome, Fault, Group, Load, Member, Operate, Proposal, Scenario,
+    Step, Target, VERBS, Verb, Violation,
 };
 use super::{check, measure, options};
 
@@ -248,10 +248,10 @@ fn expect_of(words: &mut Words<'_>, subject: Word<'_>) -> Result<Option<Expected
         return Ok(None);
     }
     Ok(Some(match verb {
-        "done" => outcome(Told::Done),
-        "failed" => outcome(Told::Failed),
-        "unknown" => outcome(Told::Unknown),
-        "reads" => outcome(Told::Read(value(words.word("a value, or `nothing`,")?))),
+        "done" => outcome(ExpectedOutcome::Done),
+        "failed" => outcome(ExpectedOutcome::Failed),
+        "unknown" => outcome(ExpectedOutcome::Unknown),
+        "reads" => outcome(ExpectedOutcome::Read(value(words.word("a value, or `nothing`,")?))),
         "=" => {
             let value = value(words.word("a value, or `nothing`,")?);
             let at = if words.take("on") && !words.take("all") { Some(words.name()?) } else { None };

@@ -5,7 +5,7 @@ use std::time::Duration;
 use raftlab_check::nearest::{nearest, unknown};
 use raftlab_core::NodeId;
 use raftlab_node::peers::server_name;
-use raftlab_node::units::duration;
+use raftlab_units::duration;
 
 use super::error::Mistake;
 use super::{Target, Verb};

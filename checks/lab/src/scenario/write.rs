@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use raftlab_node::chaos::{DiskFault, LinkFault, millis};
 
-use super::{Command, Expect, Expected, Fault, Load, Member, Operate, Proposal, Scenario, Target, Word};
+use super::{
+    Command, Expect, Expected, ExpectedOutcome, Fault, Load, Member, Operate, Proposal, Scenario, Target,
+};
 
 impl fmt::Display for Scenario {
     /// Formats the whole file: the description, and a line for each command.
@@ -100,7 +102,7 @@ impl fmt::Display for Fault {
             Fault::RotDisk(server) => write!(f, "rot-disk {server}"),
             Fault::EditCluster { server, initial_voters } => {
                 let initial_voters: Vec<_> =
-                    initial_voters.iter().map(|founder| Target::Server(*founder)).collect();
+                    initial_voters.iter().map(|voter| Target::Server(*voter)).collect();
                 write!(f, "edit-cluster {server} {}", List(&initial_voters))
             }
             Fault::Deliver { from, to, place: 1 } => write!(f, "deliver {from} {to}"),
@@ -190,10 +192,12 @@ impl fmt::Display for Expected {
             Expected::RequestSucceeds => f.write_str("a request succeeds"),
             Expected::Down(server) => write!(f, "{server} down"),
             Expected::Outcome { name, outcome } => match outcome {
-                Word::Done => write!(f, "{name} done"),
-                Word::Failed => write!(f, "{name} failed"),
-                Word::Unknown => write!(f, "{name} unknown"),
-                Word::Read(value) => write!(f, "{name} reads {}", value.as_deref().unwrap_or("nothing")),
+                ExpectedOutcome::Done => write!(f, "{name} done"),
+                ExpectedOutcome::Failed => write!(f, "{name} failed"),
+                ExpectedOutcome::Unknown => write!(f, "{name} unknown"),
+                ExpectedOutcome::Read(value) => {
+                    write!(f, "{name} reads {}", value.as_deref().unwrap_or("nothing"))
+                }
             },
             Expected::Value { key, value, at } => {
                 write!(f, "{key} = {}", value.as_deref().unwrap_or("nothing"))?;

@@ -166,7 +166,7 @@ pub struct SoakArgs {
     #[arg(long, value_enum, default_value = "udp", value_name = "WHERE")]
     pub on: On,
     /// Approximate duration
-    #[arg(long = "for", value_name = "TIME", default_value = "30m", value_parser = raftlab_node::units::duration)]
+    #[arg(long = "for", value_name = "TIME", default_value = "30m", value_parser = raftlab_units::duration)]
     pub lasts: Duration,
     /// Initial number of servers
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u64).range(3..=7))]
@@ -197,7 +197,7 @@ pub struct DiagnoseArgs {
     )]
     pub what: Vec<String>,
     /// Time to watch running servers
-    #[arg(long = "for", value_name = "TIME", default_value = "5s", value_parser = raftlab_node::units::duration)]
+    #[arg(long = "for", value_name = "TIME", default_value = "5s", value_parser = raftlab_units::duration)]
     pub lasts: Duration,
 }
 
@@ -216,7 +216,7 @@ pub struct LoadArgs {
     #[arg(long, value_name = "N", default_value_t = 8, value_parser = clap::value_parser!(u32).range(1..=1000))]
     pub clients: u32,
     /// Duration [default: until Ctrl-C]
-    #[arg(long = "for", value_name = "TIME", value_parser = raftlab_node::units::duration)]
+    #[arg(long = "for", value_name = "TIME", value_parser = raftlab_units::duration)]
     pub lasts: Option<Duration>,
     /// Ratio of reads to writes
     #[arg(long, value_name = "R:W", default_value = "1:1", value_parser = reads)]

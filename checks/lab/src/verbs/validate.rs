@@ -23,7 +23,7 @@ pub struct ValidateArgs {
     /// Directory of a run, or directory with the journals of all servers (`node --record DIR`)
     pub dir: PathBuf,
     /// Server process that was killed, so its journal may end abruptly: `n1-2` is the second start of n1
-    #[arg(long, value_name = "INCARNATION", value_parser = life)]
+    #[arg(long, value_name = "INCARNATION", value_parser = incarnation)]
     pub killed: Vec<IncarnationId>,
     /// Disable this rule in the replay; use it if the recorded servers ran with the rule disabled
     #[arg(long, value_name = "RULE", value_parser = rule)]
@@ -68,8 +68,8 @@ pub fn validate(args: &ValidateArgs, common: &Common, console: &Console) -> Resu
 /// Returns the command that repeats this validation.
 fn rerun(args: &ValidateArgs) -> String {
     let mut command = format!("lab validate {}", args.dir.display());
-    for (server, life) in &args.killed {
-        let _ = write!(command, " --killed {server}-{life}");
+    for (server, incarnation) in &args.killed {
+        let _ = write!(command, " --killed {server}-{incarnation}");
     }
     if let Some(rule) = args.without {
         let _ = write!(command, " --without {rule}");
@@ -77,7 +77,7 @@ fn rerun(args: &ValidateArgs) -> String {
     command
 }
 
-fn life(text: &str) -> Result<IncarnationId, String> {
+fn incarnation(text: &str) -> Result<IncarnationId, String> {
     let named = journal::named(&format!("{text}{}", journal::SUFFIX));
     named.ok_or_else(|| format!("`{text}` is not an incarnation such as n1-2"))
 }

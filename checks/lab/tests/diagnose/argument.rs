@@ -1,6 +1,7 @@
 //! Scores of evidence for and against a cause.
 
-use raftlab_lab::diagnose::argument::{Argument, Confidence, DECISIVE, NAMED, STRONG, WEAK};
+use raftlab_lab::diagnose::argument::{Argument, Confidence, NAMED};
+use raftlab_lab::diagnose::weight::{DECISIVE, STRONG, WEAK};
 
 #[test]
 fn evidence_against_a_cause_lowers_its_score() {

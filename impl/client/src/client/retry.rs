@@ -7,7 +7,7 @@ use hyper::body::Bytes;
 use raftlab_core::Time;
 use raftlab_node::api::Code;
 use raftlab_node::retry::{FailedAttempt, NextServer, Step};
-use raftlab_node::units::micros;
+use raftlab_units::micros;
 use tokio::time::{Instant, sleep_until};
 
 use super::connection::{BODY_BYTES_MAX, Connection, HttpRequest};

@@ -8,7 +8,7 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 use raftlab_core::NodeId;
 use raftlab_node::api::Consistency;
 use raftlab_node::peers::server_name;
-use raftlab_node::units::duration;
+use raftlab_units::{DURATION_MAX, duration, duration_or_seconds};
 
 /// Read, write and administer a raftlab cluster
 #[derive(Debug, Parser)]
@@ -351,8 +351,7 @@ pub struct FaultArgs {
 
 /// Parses a number of seconds, such as `5` or `0.5`.
 fn seconds(text: &str) -> Result<Duration, String> {
-    let seconds = text.parse().ok().and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
-    let seconds = seconds.filter(|seconds| !seconds.is_zero() && *seconds <= Duration::from_secs(86_400));
+    let seconds = duration_or_seconds(text).ok().filter(|time| !time.is_zero() && *time <= DURATION_MAX);
     seconds.ok_or_else(|| "expected a number of seconds above 0 and at most 86400".into())
 }
 

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use raftlab_node::api::{Member, Members, StatusDocument};
+use raftlab_units::format::{float, latency};
 use serde::Serialize;
 use tokio::task::JoinSet;
 
@@ -83,8 +84,8 @@ fn row(found: &EndpointStatus) -> Vec<String> {
         status.base.to_string(),
         status.keys.to_string(),
         status.waiting.to_string(),
-        millis(status.fsync_p50_us),
-        millis(status.fsync_p99_us),
+        latency(float(status.fsync_p50_us)),
+        latency(float(status.fsync_p99_us)),
         status.read_mode.clone(),
         status.version.clone(),
     ]
@@ -111,7 +112,7 @@ pub async fn health(args: &ClusterArgs, common: &Common, output: &Output) -> Res
     let row = |health: &Health| {
         let message = if health.healthy { "healthy" } else { "unhealthy" };
         let error = health.error.clone().unwrap_or_default();
-        vec![health.endpoint.clone(), message.into(), format!("{:.2} ms", health.took_ms), error]
+        vec![health.endpoint.clone(), message.into(), latency(health.took_ms * 1e3), error]
     };
     let rows: Vec<_> = all.iter().map(row).collect();
     let are_all_well = all.iter().all(|health| health.healthy);
@@ -188,9 +189,4 @@ async fn query_all<T: Send + 'static, F: Future<Output = Result<T, Reason>> + Se
         }
     }
     answers
-}
-
-/// Formats microseconds as `0.85 ms`.
-pub fn millis(us: u64) -> String {
-    format!("{}.{:02} ms", us / 1000, us % 1000 / 10)
 }

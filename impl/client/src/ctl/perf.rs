@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use raftlab_node::api::Consistency;
+use raftlab_units::format::latency;
 use serde::Serialize;
 
 use super::args::{Common, OperationArg, PerfArgs};
@@ -155,7 +156,7 @@ fn rounded(number: f64, to: f64) -> f64 {
 }
 
 fn printed(row: &Row) -> Vec<String> {
-    let ms = |ms: f64| format!("{ms:.2} ms");
+    let ms = |ms: f64| latency(ms * 1e3);
     vec![
         row.operation.clone(),
         row.clients.to_string(),

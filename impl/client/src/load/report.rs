@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use hdrhistogram::Histogram;
-use raftlab_node::units::micros;
+use raftlab_units::micros;
 
 use super::target::Answer;
 

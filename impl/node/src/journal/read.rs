@@ -154,7 +154,7 @@ impl Reader {
 
     /// Returns the number of the incarnation that the journal records.
     pub fn incarnation(&self) -> u64 {
-        self.head.life
+        self.head.incarnation
     }
 
     /// Returns the next record, or `None` at the end of the file.
@@ -247,7 +247,7 @@ fn decode_head(file: &str, bytes: &[u8; FILE_HEAD_BYTES]) -> Result<Head, ReadEr
     }
     let word = |at: usize| u64::from_le_bytes(bytes[at..at + 8].try_into().unwrap_or_default());
     let cluster = u128::from(word(16)) | u128::from(word(24)) << 64;
-    let head = Head { identity: Identity { cluster, server: NodeId(word(32)) }, life: word(40) };
+    let head = Head { identity: Identity { cluster, server: NodeId(word(32)) }, incarnation: word(40) };
     // Encoding the decoded header must give the same bytes. This also checks the checksum and the zeros.
     if head.encode() == *bytes { Ok(head) } else { Err(damaged("its header does not match its checksum")) }
 }

@@ -28,7 +28,7 @@ pub struct Head {
     /// Cluster and server that the journal belongs to.
     pub identity: Identity,
     /// Number of the recorded incarnation of the server, from 1.
-    pub life: u64,
+    pub incarnation: u64,
 }
 
 /// Kind of record.
@@ -167,7 +167,7 @@ impl Head {
         bytes[8..12].copy_from_slice(&FORMAT.to_le_bytes());
         bytes[16..32].copy_from_slice(&self.identity.cluster.to_le_bytes());
         bytes[32..40].copy_from_slice(&self.identity.server.0.to_le_bytes());
-        bytes[40..48].copy_from_slice(&self.life.to_le_bytes());
+        bytes[40..48].copy_from_slice(&self.incarnation.to_le_bytes());
         let check = crc32c::crc32c(&bytes[16..]);
         bytes[12..16].copy_from_slice(&check.to_le_bytes());
         bytes
@@ -207,9 +207,9 @@ pub fn decode(payload: &[u8]) -> Option<Record> {
     let (kind, body) = payload.split_first()?;
     match *kind {
         kind if kind == Kind::Begin as u8 => {
-            let ((real, told, durable), rest) = postcard::take_from_bytes(body).ok()?;
+            let ((real, config, durable), rest) = postcard::take_from_bytes(body).ok()?;
             let outcome = Some(decode_all(rest)?);
-            Some(Record::CoreStart(Box::new(CoreStart { real_time: real, config: told, durable, outcome })))
+            Some(Record::CoreStart(Box::new(CoreStart { real_time: real, config, durable, outcome })))
         }
         kind if kind == Kind::Step as u8 => {
             let (step, rest) = postcard::take_from_bytes(body).ok()?;

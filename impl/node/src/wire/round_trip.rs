@@ -39,7 +39,7 @@ impl RoundTrip {
     }
 
     /// Records the timestamps of a received datagram. Returns the new measurement, if the datagram echoes a timestamp.
-    pub fn hear(&mut self, now: u64, stamps: Stamps) -> Option<Duration> {
+    pub fn receive(&mut self, now: u64, stamps: Stamps) -> Option<Duration> {
         self.heard = Some((stamps.sent, now));
         if stamps.echo == 0 {
             return None;
@@ -58,7 +58,7 @@ impl RoundTrip {
         self.smoothed
     }
 
-    /// Returns when the latest datagram was received, on the same clock as in [`hear`](RoundTrip::hear).
+    /// Returns when the latest datagram was received, on the same clock as in [`receive`](RoundTrip::hear).
     pub fn heard_at(&self) -> Option<u64> {
         self.heard.map(|(_, at)| at)
     }

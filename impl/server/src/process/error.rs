@@ -7,9 +7,9 @@ use std::path::PathBuf;
 use raftlab_core::NodeId;
 use raftlab_node::kv::RestoreError;
 use raftlab_node::peers::PeersError;
-use raftlab_node::units::DURATION_MAX;
 use raftlab_node::wal::{OpenError, WriteError};
 use raftlab_node::wire::KeyError;
+use raftlab_units::DURATION_MAX;
 
 /// Reason why a server did not start.
 #[derive(Debug, thiserror::Error)]
@@ -143,7 +143,7 @@ pub enum ChaosError {
         "invalid link fault: drop and duplicate must be 0 to 1, and delay_ms and jitter_ms must not be negative"
     )]
     Link,
-    /// A duration is longer than [`DURATION_MAX`](raftlab_node::units::DURATION_MAX).
+    /// A duration is longer than [`DURATION_MAX`](raftlab_units::DURATION_MAX).
     #[error(
         "the fault has a duration of more than {0} ms ({hours} h): use a shorter one",
         DURATION_MAX.as_millis(), hours = DURATION_MAX.as_secs() / 3600

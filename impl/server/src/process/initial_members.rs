@@ -15,7 +15,7 @@ use raftlab_node::wal;
 
 use super::StartError;
 
-/// Name of the file in the data directory that contains the initial members.
+/// Name of the file in the data directory that contains the initial members. Existing directories depend on it.
 const FILE: &str = "founders";
 
 /// Checks that the initial members are those of the first start. At the first start, saves them. `allow_others` accepts

@@ -13,7 +13,7 @@ use raftlab_node::disk::SharedDiskFault;
 use raftlab_node::status::Status;
 use raftlab_node::syncs::SyncDurations;
 use raftlab_node::traffic::Traffic;
-use raftlab_node::units::micros;
+use raftlab_units::micros;
 use tokio::sync::broadcast;
 
 /// Number of events that a reader may lag behind before it misses some.

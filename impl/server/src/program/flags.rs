@@ -7,14 +7,14 @@ use std::path::PathBuf;
 use std::thread;
 use std::time::Duration;
 
-use clap::{Parser, ValueEnum};
+use clap::{Args, Parser, ValueEnum};
 use raftlab_core::{Config, Features, Lease, NodeId, ReadMode, Span, Voters};
 use raftlab_node::node::Settings;
 use raftlab_node::peers::{Address, Peers, server_name};
 use raftlab_node::replica::DiskIo;
 use raftlab_node::timers::Timing;
-use raftlab_node::units::{duration, micros};
 use raftlab_node::wire::{Key, Limits};
+use raftlab_units::{duration, micros};
 use tracing_subscriber::filter::Targets;
 
 use super::Failure;
@@ -23,7 +23,7 @@ use crate::http::guard::Access;
 use crate::process::Options;
 
 /// Maximum number of log entries in one message. Large entries reach the size limit of a datagram earlier.
-const MAX_ENTRIES: usize = 1024;
+pub const MAX_ENTRIES: usize = 1024;
 
 /// Maximum number of HTTP threads by default. `--http-threads` can set a higher one.
 const HTTP_THREADS_MAX: usize = 4;
@@ -74,33 +74,12 @@ pub struct Flags {
     /// Created if it is missing and --listen-peer is loopback
     #[arg(long, value_name = "FILE")]
     pub cluster_key_file: Option<PathBuf>,
-    /// Time between heartbeats of the leader
-    #[arg(long, default_value = "100ms", value_parser = duration, value_name = "TIME")]
-    pub heartbeat_interval: Duration,
-    /// Time without a leader after which a server starts an election; randomized between one and two times this value
-    #[arg(long, default_value = "1s", value_parser = duration, value_name = "TIME")]
-    pub election_timeout: Duration,
-    /// Before an election, ask whether a majority would vote for this server (dissertation 9.6)
-    #[arg(long, default_value_t = true, action = clap::ArgAction::Set, value_name = "BOOL")]
-    pub pre_vote: bool,
-    /// Step down as leader if a majority does not respond (dissertation 6.2)
-    #[arg(long, default_value_t = true, action = clap::ArgAction::Set, value_name = "BOOL")]
-    pub check_quorum: bool,
-    /// Method by which a leader makes reads linearizable (dissertation 6.4)
-    #[arg(long, value_enum, default_value_t, value_name = "MODE")]
-    pub read_mode: Reads,
-    /// Maximum clock drift between servers, as a share of the elapsed time; for --read-mode lease
-    #[arg(long, default_value = "10%", value_parser = percent, value_name = "PERCENT")]
-    pub max_clock_drift: f64,
-    /// Number of log entries that trigger a snapshot and log compaction; 0 for never
-    #[arg(long, default_value_t = 10_000, value_name = "N")]
-    pub snapshot_count: u64,
+    /// Settings of the protocol.
+    #[command(flatten)]
+    pub raft: RaftFlags,
     /// Whether writes to the write-ahead log are synced to disk
     #[arg(long, value_enum, default_value_t, value_name = "WHEN")]
     pub fsync: Fsync,
-    /// Order in which a leader writes entries to its own disk and sends them
-    #[arg(long, value_enum, default_value_t, value_name = "HOW")]
-    pub disk_io: Io,
     /// Record every input of the Raft core in this directory, for `lab validate`
     #[arg(long, value_name = "DIR")]
     pub record: Option<PathBuf>,
@@ -125,6 +104,35 @@ pub struct Flags {
     /// Start even if --initial-cluster differs from the first start. Unsafe: two leaders may be elected in one term
     #[arg(long)]
     pub unsafe_initial_cluster: bool,
+}
+
+/// Flags that set how the protocol works. Simulated servers have them, too.
+#[derive(Clone, Debug, Args)]
+pub struct RaftFlags {
+    /// Time between heartbeats of the leader
+    #[arg(long, default_value = "100ms", value_parser = duration, value_name = "TIME")]
+    pub heartbeat_interval: Duration,
+    /// Time without a leader after which a server starts an election; randomized between one and two times this value
+    #[arg(long, default_value = "1s", value_parser = duration, value_name = "TIME")]
+    pub election_timeout: Duration,
+    /// Before an election, ask whether a majority would vote for this server (dissertation 9.6)
+    #[arg(long, default_value_t = true, action = clap::ArgAction::Set, value_name = "BOOL")]
+    pub pre_vote: bool,
+    /// Step down as leader if a majority does not respond (dissertation 6.2)
+    #[arg(long, default_value_t = true, action = clap::ArgAction::Set, value_name = "BOOL")]
+    pub check_quorum: bool,
+    /// Method by which a leader makes reads linearizable (dissertation 6.4)
+    #[arg(long, value_enum, default_value_t, value_name = "MODE")]
+    pub read_mode: Reads,
+    /// Maximum clock drift between servers, as a share of the elapsed time; for --read-mode lease
+    #[arg(long, default_value = "10%", value_parser = percent, value_name = "PERCENT")]
+    pub max_clock_drift: f64,
+    /// Number of log entries that trigger a snapshot and log compaction; 0 for never
+    #[arg(long, default_value_t = 10_000, value_name = "N")]
+    pub snapshot_count: u64,
+    /// Order in which a leader writes entries to its own disk and sends them
+    #[arg(long, value_enum, default_value_t, value_name = "HOW")]
+    pub disk_io: Io,
 }
 
 /// Required flags. The usage line that is generated from them does not fit into 80 columns.
@@ -194,10 +202,10 @@ impl Flags {
     /// Returns an error if flags are invalid or contradict each other.
     pub fn options(&self) -> Result<Options, Failure> {
         let usage = |error: &dyn std::fmt::Display| Failure::Usage(error.to_string());
-        let timing = Timing::new(span(self.heartbeat_interval), span(self.election_timeout));
-        let timing = timing.map_err(|error| usage(&error))?;
+        // Take the seed for election timeouts from the operating system, so that it differs at each start.
+        let settings = self.raft.settings(RandomState::new().build_hasher().finish())?;
         let limits = Limits::default();
-        let config = self.initial_config()?.with(self.features(timing));
+        let config = self.initial_config()?.with(self.raft.features(settings.timing));
         let config = config.with_max_chunk(limits.chunk_bytes_max()).map_err(|error| usage(&error))?;
         let cluster = cluster_id(&self.initial_cluster_token);
         let key_file = self.cluster_key_file.clone().or_else(|| Key::default_file(cluster));
@@ -206,8 +214,6 @@ impl Flags {
                 "there is no home directory for the cluster's key file: set --cluster-key-file".into(),
             )
         };
-        // Take the seed for election timeouts from the operating system, so that it differs at each start.
-        let seed = RandomState::new().build_hasher().finish();
         Ok(Options {
             cluster,
             config,
@@ -217,15 +223,7 @@ impl Flags {
             wal_dir: self.wal_dir.clone(),
             key_file: key_file.ok_or_else(no_home)?,
             limits,
-            settings: Settings {
-                timing,
-                seed,
-                disk_io: match self.disk_io {
-                    Io::Parallel => DiskIo::Parallel,
-                    Io::Inline => DiskIo::Inline,
-                },
-                snapshot_entries: self.snapshot_count,
-            },
+            settings,
             is_synced: self.fsync == Fsync::Always,
             chaos: self.chaos,
             record: self.record.clone(),
@@ -281,8 +279,26 @@ impl Flags {
         };
         config.map_err(|error| Failure::Usage(error.to_string()))
     }
+}
 
-    fn features(&self, timing: Timing) -> Features {
+impl RaftFlags {
+    /// Returns the settings of a node, with `seed` for its election timeouts.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the timeouts contradict each other.
+    pub fn settings(&self, seed: u64) -> Result<Settings, Failure> {
+        let timing = Timing::new(span(self.heartbeat_interval), span(self.election_timeout));
+        let timing = timing.map_err(|error| Failure::Usage(error.to_string()))?;
+        let disk_io = match self.disk_io {
+            Io::Parallel => DiskIo::Parallel,
+            Io::Inline => DiskIo::Inline,
+        };
+        Ok(Settings { timing, seed, disk_io, snapshot_entries: self.snapshot_count })
+    }
+
+    /// Returns the optional features of the core.
+    pub fn features(&self, timing: Timing) -> Features {
         let promise = timing.election();
         let reads = match self.read_mode {
             Reads::Index => ReadMode::Index,

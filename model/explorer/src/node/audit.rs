@@ -11,12 +11,12 @@ use std::collections::hash_map::Entry::{Occupied, Vacant};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use super::actor::{EventOf, happen};
-use super::execution::{Idle, Life, Outcome, Random, execute};
+use super::execution::{History, Idle, Outcome, Random, describe, execute};
 use super::quiet::Quiet;
 use super::{Event, Node, Nodes};
 use crate::error::Error;
 use crate::inbox::NetworkKind;
-use crate::trace;
+use crate::system::show;
 
 /// Number of random executions before each exploration.
 pub(super) const EXECUTIONS: u64 = 500;
@@ -50,19 +50,19 @@ impl<N: Node> Nodes<N> {
         let mut known: HashMap<(u64, u128), Vec<EventOf<N>>> = HashMap::new();
         let (mut random, mut idle) = (Random(0), Idle::<N>::new());
         for _ in 0..executions {
-            let lives = execute(self, &mut random, &mut idle)?;
-            if !lives.is_empty() {
-                self.repeat_idle_input(&lives[random.below(lives.len())], &idle, &mut random)?;
+            let histories = execute(self, &mut random, &mut idle)?;
+            if !histories.is_empty() {
+                self.repeat_idle_input(&histories[random.below(histories.len())], &idle, &mut random)?;
             }
-            for life in lives {
-                audit.events += life.events.len() as u64;
-                for (at, view) in life.views.iter().enumerate() {
-                    let (past, future) = life.events.split_at(at);
-                    match known.entry((life.id, *view)) {
+            for history in histories {
+                audit.events += history.events.len() as u64;
+                for (at, view) in history.views.iter().enumerate() {
+                    let (past, future) = history.events.split_at(at);
+                    match known.entry((history.id, *view)) {
                         Vacant(place) => drop(place.insert(past.to_vec())),
                         Occupied(other) if *other.get() != past && random.below(SAMPLE_EVERY) == 0 => {
                             audit.compared += 1;
-                            self.compare(life.id, [past, other.get()], future)?;
+                            self.compare(history.id, [past, other.get()], future)?;
                         }
                         Occupied(_) => {}
                     }
@@ -74,16 +74,21 @@ impl<N: Node> Nodes<N> {
 
     /// Repeats an input without a visible effect at a random moment. Neither the repetitions nor the rest of the
     /// execution may depend on how often the node has had that input.
-    fn repeat_idle_input(&self, life: &Life<N>, idle: &Idle<N>, random: &mut Random) -> Result<(), Error> {
-        let at = random.below(life.views.len());
-        let inputs = idle.get(&(life.id, life.views[at]));
+    fn repeat_idle_input(
+        &self,
+        history: &History<N>,
+        idle: &Idle<N>,
+        random: &mut Random,
+    ) -> Result<(), Error> {
+        let at = random.below(history.views.len());
+        let inputs = idle.get(&(history.id, history.views[at]));
         let Some(input) = inputs.and_then(|inputs| inputs.iter().nth(random.below(inputs.len()))) else {
             return Ok(());
         };
         let repeated = vec![Event::Input(input.clone()); REPETITIONS[random.below(REPETITIONS.len())]];
-        let (past, future) = life.events.split_at(at);
-        self.compare(life.id, [past, &[past, &repeated[..1]].concat()], &repeated)?;
-        self.compare(life.id, [past, &[past, &repeated].concat()], future)
+        let (past, future) = history.events.split_at(at);
+        self.compare(history.id, [past, &[past, &repeated[..1]].concat()], &repeated)?;
+        self.compare(history.id, [past, &[past, &repeated].concat()], future)
     }
 
     /// Returns an error if the two event lists in `pasts` give node `id` equal views, but different reactions to the
@@ -170,19 +175,10 @@ fn shorten<E: Clone>(events: &mut Vec<E>, holds: impl Fn(&[E]) -> bool) {
     }
 }
 
-/// Describes an event in one line.
-pub(super) fn describe<M: std::fmt::Debug, I: std::fmt::Debug>(event: &Event<M, I>) -> String {
-    match event {
-        Event::Deliver { from, message } => format!("receives {message:?} from n{from}"),
-        Event::Input(input) => format!("{input:?}"),
-        Event::Restart => "crashes and restarts".to_string(),
-    }
-}
-
 /// Names the first difference between two outcomes of the same event.
 fn difference<N: Node>(a: Option<&Outcome<N>>, b: Option<&Outcome<N>>) -> String {
     let (Some(a), Some(b)) = (a, b) else { return "One of the two panics.".to_string() };
-    let [of_a, of_b] = [a, b].map(|(view, ..)| trace::fields(view).fields);
+    let [of_a, of_b] = [a, b].map(|(view, ..)| show::fields(view).fields);
     let fields = of_a.iter().zip(&of_b).find(|(a, b)| a != b);
     match fields {
         Some((a, b)) => format!("Its view then has `{a}` or `{b}`."),

@@ -18,7 +18,7 @@ const EVENTS_MAX: usize = 100;
 pub(super) type Outcome<N> = (<N as Node>::View, Vec<InputOf<N>>, Sent<N>);
 
 /// Events of one node in one execution, and their outcomes.
-pub(super) struct Life<N: Node> {
+pub(super) struct History<N: Node> {
     pub id: u64,
     pub events: Vec<EventOf<N>>,
     /// Outcomes of the start and of each event.
@@ -56,7 +56,7 @@ struct Execution<'a, N: Node> {
     network: NetworkKind,
     /// All nodes of the cluster. `None` for a node that panicked.
     nodes: Vec<Option<N>>,
-    lives: Vec<Life<N>>,
+    histories: Vec<History<N>>,
     flights: Vec<Flight<MessageOf<N>>>,
     spent: Vec<u32>,
 }
@@ -66,20 +66,20 @@ pub(super) fn execute<N: Node>(
     cluster: &Nodes<N>,
     random: &mut Random,
     idle: &mut Idle<N>,
-) -> Result<Vec<Life<N>>, Error> {
+) -> Result<Vec<History<N>>, Error> {
     let mut execution = Execution {
         cluster,
         idle,
         network: NetworkKind::of(&cluster.model.init_network),
         nodes: Vec::new(),
-        lives: Vec::new(),
+        histories: Vec::new(),
         flights: Vec::new(),
         spent: vec![0; cluster.budgets().len()],
     };
     for (id, actor) in (1..).zip(&cluster.model.actors) {
         let (node, sent) = actor.start(id);
         let outcome = (node.view(), actor.inputs(&node), sent);
-        execution.lives.push(Life { id, events: Vec::new(), outcomes: Vec::new(), views: Vec::new() });
+        execution.histories.push(History { id, events: Vec::new(), outcomes: Vec::new(), views: Vec::new() });
         execution.nodes.push(None);
         execution.record(execution.nodes.len() - 1, node, outcome);
     }
@@ -97,7 +97,7 @@ pub(super) fn execute<N: Node>(
             break;
         }
     }
-    Ok(execution.lives)
+    Ok(execution.histories)
 }
 
 impl<N: Node> Execution<'_, N> {
@@ -108,8 +108,8 @@ impl<N: Node> Execution<'_, N> {
         let may =
             |event: &EventOf<N>| self.cluster.budget_of(event).is_none_or(|at| self.spent[at] < budgets[at]);
         let mut events = Vec::new();
-        for (place, life) in self.lives.iter().enumerate() {
-            let (_, inputs, _) = &life.outcomes[life.events.len()];
+        for (place, history) in self.histories.iter().enumerate() {
+            let (_, inputs, _) = &history.outcomes[history.events.len()];
             let own = inputs.iter().cloned().map(Event::Input).chain([Event::Restart]);
             events.extend(own.filter(may).map(|event| (place, event, None)));
             let is_first = |at: usize| {
@@ -117,8 +117,11 @@ impl<N: Node> Execution<'_, N> {
                 self.network != NetworkKind::Queues
                     || !first.iter().any(|other| (other.from, other.to) == (own.from, own.to))
             };
-            let arrivals =
-                self.flights.iter().enumerate().filter(|(at, flight)| flight.to == life.id && is_first(*at));
+            let arrivals = self
+                .flights
+                .iter()
+                .enumerate()
+                .filter(|(at, flight)| flight.to == history.id && is_first(*at));
             events.extend(arrivals.map(|(at, Flight { from, message, .. })| {
                 (place, Event::Deliver { from: *from, message: message.clone() }, Some(at))
             }));
@@ -128,9 +131,9 @@ impl<N: Node> Execution<'_, N> {
 
     /// Executes an event. Returns false if the node panics.
     fn step(&mut self, place: usize, event: EventOf<N>, flight: Option<usize>) -> Result<bool, Error> {
-        let life = &self.lives[place];
-        let (id, at) = (life.id, life.events.len());
-        let (before, key) = (life.outcomes[at].0.clone(), life.views[at]);
+        let history = &self.histories[place];
+        let (id, at) = (history.id, history.events.len());
+        let (before, key) = (history.outcomes[at].0.clone(), history.views[at]);
         let is_dead = flight.is_some_and(|at| {
             let Flight { from, message, is_dead, .. } = &self.flights[at];
             *is_dead || N::is_dead(&before, *from, &message.value)
@@ -148,7 +151,7 @@ impl<N: Node> Execution<'_, N> {
         let result = catch_unwind(AssertUnwindSafe(run));
         let is_ignored = matches!(&result, Ok((_, (view, _, sent))) if *view == before && sent.is_empty());
         if is_dead && !is_ignored {
-            return Err(Error::NotDead(format!("n{id} {}", super::audit::describe(&event))));
+            return Err(Error::NotDead(format!("n{id} {}", describe(&event))));
         }
         let Ok((node, outcome)) = result else { return Ok(false) };
         match (&event, self.cluster.budget_of(&event)) {
@@ -159,14 +162,14 @@ impl<N: Node> Execution<'_, N> {
             (_, Some(budget)) => self.spent[budget] += 1,
             _ => {}
         }
-        self.lives[place].events.push(event);
+        self.histories[place].events.push(event);
         self.record(place, node, outcome);
         Ok(true)
     }
 
     /// Records the outcome of an event, or of the start.
     fn record(&mut self, place: usize, node: N, mut outcome: Outcome<N>) {
-        let (id, key) = (self.lives[place].id, view_key(&outcome.0));
+        let (id, key) = (self.histories[place].id, view_key(&outcome.0));
         if let Some(idle) = self.idle.get(&(id, key)) {
             outcome.1.retain(|input| !idle.contains(input));
         }
@@ -176,8 +179,17 @@ impl<N: Node> Execution<'_, N> {
         for flight in self.flights.iter_mut().filter(|flight| flight.to == id) {
             flight.is_dead |= N::is_dead(view, flight.from, &flight.message.value);
         }
-        self.lives[place].outcomes.push(outcome);
-        self.lives[place].views.push(key);
+        self.histories[place].outcomes.push(outcome);
+        self.histories[place].views.push(key);
         self.nodes[place] = Some(node);
+    }
+}
+
+/// Describes an event in one line.
+pub(super) fn describe<M: std::fmt::Debug, I: std::fmt::Debug>(event: &Event<M, I>) -> String {
+    match event {
+        Event::Deliver { from, message } => format!("receives {message:?} from n{from}"),
+        Event::Input(input) => format!("{input:?}"),
+        Event::Restart => "crashes and restarts".to_string(),
     }
 }

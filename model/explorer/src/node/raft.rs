@@ -1,18 +1,15 @@
-//! The safety properties of Raft, for any implementation.
+//! The state that every Raft server has, on which the safety properties of any implementation are checked.
 
 use std::collections::BTreeMap;
 
 pub use raftlab_viewer::stream::Role;
 use raftlab_viewer::stream::{LogEntry, ServerState};
-use stateright::Expectation;
-use stateright::actor::Id;
 
-use super::{Node, NodeState, Nodes};
-use crate::system::{Property, Reads};
+use super::Node;
 
 /// A node that runs Raft.
 ///
-/// [`Nodes::raft`] then checks, with the names of the Raft paper (Figure 3):
+/// [`Nodes::raft`](super::Nodes::raft) then checks, with the names of the Raft paper (Figure 3):
 ///
 /// - *Election Safety*: at most one node becomes leader in a term.
 /// - *Log Matching*: if two logs have an entry with the same index and term, they are equal up to it.
@@ -72,21 +69,21 @@ pub struct Progress {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Record {
     /// Terms in which the node was leader.
-    led: Vec<u64>,
+    pub led: Vec<u64>,
     /// Entries that the node considered committed, from index 1. `None` if it had them only in a snapshot.
-    committed: Vec<Option<Entry>>,
+    pub committed: Vec<Option<Entry>>,
     /// Term of the node when it last advanced commitIndex.
-    committed_in: u64,
+    pub committed_in: u64,
 }
 
 impl RaftState {
-    fn entry(&self, index: u64) -> Option<&Entry> {
+    pub(super) fn entry(&self, index: u64) -> Option<&Entry> {
         let place = index.checked_sub(self.snapshot + 1)?;
         self.log.get(usize::try_from(place).ok()?)
     }
 
     /// Returns the index of the last entry.
-    fn last(&self) -> u64 {
+    pub(super) fn last(&self) -> u64 {
         self.snapshot + self.log.len() as u64
     }
 
@@ -155,67 +152,7 @@ impl Record {
     }
 
     /// Returns the entries that the node considered committed, with their indexes.
-    fn committed(&self) -> impl Iterator<Item = (u64, &Entry)> {
+    pub fn committed(&self) -> impl Iterator<Item = (u64, &Entry)> {
         (1..).zip(&self.committed).filter_map(|(index, entry)| Some((index, entry.as_ref()?)))
     }
-}
-
-/// A node's Raft state, and its record of the terms that it led and the entries that it committed.
-type Seen<'a> = (&'a RaftState, &'a Record);
-
-fn election_safety((_, a): Seen, (_, b): Seen) -> bool {
-    !a.led.iter().any(|term| b.led.contains(term))
-}
-
-fn log_matching((a, _): Seen, (b, _): Seen) -> bool {
-    let shared = a.snapshot.max(b.snapshot) + 1..=a.last().min(b.last());
-    let term = |of: &RaftState, index| of.entry(index).map(|entry| entry.term);
-    let same = shared.clone().rev().find(|&index| term(a, index) == term(b, index));
-    same.is_none_or(|same| (*shared.start()..=same).all(|index| a.entry(index) == b.entry(index)))
-}
-
-fn leader_completeness((leader, _): Seen, (_, other): Seen) -> bool {
-    let has = |(index, entry)| index <= leader.snapshot || leader.entry(index) == Some(entry);
-    leader.role != Role::Leader || leader.term <= other.committed_in || other.committed().all(has)
-}
-
-fn state_machine_safety((state, a): Seen, (_, b): Seen) -> bool {
-    let agrees = |(index, entry): (u64, &Entry)| {
-        let other = b.committed.get(usize::try_from(index - 1).unwrap_or(usize::MAX));
-        let is_kept = index > state.commit || state.entry(index).is_none_or(|now| now == entry);
-        is_kept && other.is_none_or(|other| other.as_ref().is_none_or(|other| other == entry))
-    };
-    a.committed().all(agrees)
-}
-
-fn next_above_match(raft: &RaftState) -> bool {
-    raft.role != Role::Leader || raft.progress.values().all(|progress| progress.next > progress.matched)
-}
-
-/// Returns the properties that [`Raft`] lists.
-pub(super) fn properties<N: Node>() -> Vec<Property<Nodes<N>>> {
-    fn seen<N: Node>(state: &NodeState<N>) -> Seen<'_> {
-        (state.raft.as_ref().expect("`Nodes::raft` sets how to read a view"), &state.record)
-    }
-    let pair = |name, holds: fn(Seen, Seen) -> bool| Property {
-        expectation: Expectation::Always,
-        name,
-        reads: Reads::Pair(Box::new(move |a: (Id, &NodeState<N>), b: (Id, &NodeState<N>)| {
-            holds(seen(a.1), seen(b.1))
-        })),
-    };
-    let one = |expectation, name, holds: fn(&RaftState) -> bool| Property {
-        expectation,
-        name,
-        reads: Reads::One(Box::new(move |_, state: &NodeState<N>| holds(seen(state).0))),
-    };
-    vec![
-        pair("Election Safety", election_safety),
-        pair("Log Matching", log_matching),
-        pair("Leader Completeness", leader_completeness),
-        pair("State Machine Safety", state_machine_safety),
-        one(Expectation::Always, "nextIndex above matchIndex", next_above_match),
-        one(Expectation::Sometimes, "a leader is elected", |raft| raft.role == Role::Leader),
-        one(Expectation::Sometimes, "an entry is committed", |raft| raft.commit > 0),
-    ]
 }

@@ -5,8 +5,8 @@ use stateright::Expectation;
 use super::Search;
 use crate::error::Error;
 use crate::path::{NumberedPath, Paths};
-use crate::report::{Coverage, Discovery, Distribution, Level, Limit, PANIC, Progress, Report, Spilled};
-use crate::system::System;
+use crate::report::{Coverage, Distribution, Level, Limit, PANIC, Progress, Report, Spilled};
+use crate::system::{Discovery, System};
 use crate::typed::TypedModel;
 use crate::worker::Worker;
 

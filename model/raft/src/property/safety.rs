@@ -111,8 +111,8 @@ pub fn committed_on_a_quorum(servers: &[Observed]) -> Verdict {
 /// Returns the voters of the initial cluster, as a server that started with it knows them. Servers that joined later do
 /// not know them.
 pub fn initial_voters<'a>(servers: &[Observed<'a>]) -> &'a Voters {
-    let told = servers.iter().map(|server| server.raft.config().initial_membership().voters());
-    told.max_by_key(|voters| voters.len()).expect("a world has servers")
+    let initial = servers.iter().map(|server| server.raft.config().initial_membership().voters());
+    initial.max_by_key(|voters| voters.len()).expect("a world has servers")
 }
 
 pub fn commit_rule(before: Observed, after: Observed) -> Verdict {

@@ -6,8 +6,8 @@ use raftlab_core::{Message, NodeId, Span};
 use raftlab_node::chaos::Delivery;
 use raftlab_node::node::Event;
 use raftlab_node::traffic::Kind;
-use raftlab_node::units::micros;
 use raftlab_node::wire::Received;
+use raftlab_units::micros;
 
 use super::{Scheduled, World};
 use crate::incarnation::Input;
@@ -23,7 +23,7 @@ impl World {
             Delivery::Immediate => vec![Duration::ZERO],
             Delivery::Delayed(delays) => delays,
         };
-        let incarnation = server.lives;
+        let incarnation = server.incarnations;
         for delay in delays {
             server.traffic.sent(Some(kind), 0);
             let took = self.physics.link.draw(&mut self.rng);

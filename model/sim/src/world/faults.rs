@@ -38,7 +38,7 @@ impl World {
         end: impl FnOnce(&mut Server, &mut ChaCha8Rng) -> Vec<(ClientId, u64)>,
     ) -> bool {
         let Some(server) = self.servers.get_mut(&id).filter(|server| server.is_up()) else { return false };
-        let incarnation = server.lives;
+        let incarnation = server.incarnations;
         for (client, attempt) in end(server, &mut self.rng) {
             self.answer(client, attempt, AttemptResult::Broken);
         }
@@ -51,7 +51,7 @@ impl World {
     pub fn pause(&mut self, id: NodeId, lasts: Span) -> bool {
         let until = self.now.after(lasts);
         let Some(server) = self.servers.get_mut(&id) else { return false };
-        let incarnation = server.lives;
+        let incarnation = server.incarnations;
         let Some(running) = &mut server.incarnation else { return false };
         running.paused_until = Some(running.paused_until.map_or(until, |before| before.max(until)));
         server.fired.increment(Fault::Pause);
@@ -63,7 +63,7 @@ impl World {
     /// Lets the election timer of a server fire now. Returns whether the timer was running.
     pub fn fire_election_timer(&mut self, id: NodeId) -> bool {
         let Some(server) = self.servers.get_mut(&id) else { return false };
-        let (local, incarnation) = (server.clock.now(self.now), server.lives);
+        let (local, incarnation) = (server.clock.now(self.now), server.incarnations);
         let is_fired = server.incarnation.as_mut().is_some_and(|running| running.fire_election_timer(local));
         if is_fired {
             self.queue.push(self.now, Scheduled::Wakeup { server: id, incarnation });
@@ -81,7 +81,7 @@ impl World {
     /// Replaces the faults of a server's disk.
     pub fn set_disk(&mut self, id: NodeId, fault: DiskFault) {
         let Some(server) = self.servers.get_mut(&id) else { return };
-        let incarnation = server.lives;
+        let incarnation = server.incarnations;
         if let Some(took) = server.set_disk(fault, &self.physics, &mut self.rng) {
             self.queue.push(self.now.after(took), Scheduled::DiskFinished { server: id, incarnation });
         }

@@ -38,7 +38,7 @@ fn paxos(name: &'static str, description: &'static str, clients: usize) -> Subje
         name,
         description,
         stateright: Box::new(move |engine| Some(checked(Complete(model()), None, engine))),
-        told: Box::new(move |asked| explored(&paxos::Told(model()), None, asked)),
+        annotated: Box::new(move |asked| explored(&paxos::Annotated(model()), None, asked)),
         plain: Some(Box::new(move |asked| explored(&model(), None, asked))),
         has_symmetry: false,
     }
@@ -55,7 +55,7 @@ fn example(name: &'static str, description: &'static str, steps: u32) -> Subject
         name,
         description,
         stateright: Box::new(by_stateright),
-        told: Box::new(move |asked| explored(&raft::Told(model()), Some(steps), asked)),
+        annotated: Box::new(move |asked| explored(&raft::Annotated(model()), Some(steps), asked)),
         plain: Some(Box::new(move |asked| explored(&model(), Some(steps), asked))),
         has_symmetry: true,
     }

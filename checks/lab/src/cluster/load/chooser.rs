@@ -6,7 +6,8 @@ use std::time::Duration;
 use raftlab_client::load::OperationMix;
 use rand_chacha::rand_core::RngCore;
 
-use crate::scenario::Load;
+use crate::cluster::measure;
+use crate::scenario::{Load, Measure};
 use raftlab_judge::history::{Action, Outcome};
 
 /// Percentage of writes that are a compare-and-swap.
@@ -22,6 +23,8 @@ pub struct Chooser {
     pub id: u64,
     mix: OperationMix,
     load: Load,
+    /// True if the client only reads and puts, and uses the keys and values of measurements.
+    is_measured: bool,
     /// Value of each key when this client last saw it. `None` if the key did not exist.
     seen: BTreeMap<String, Option<String>>,
 }
@@ -30,7 +33,15 @@ impl Chooser {
     /// Creates the chooser of a client.
     pub fn new(id: u64, seed: u64, load: Load) -> Chooser {
         let mix = OperationMix::new(seed, id, load.keys.into(), load.reads);
-        Chooser { id, mix, load, seen: BTreeMap::new() }
+        Chooser { id, mix, load, is_measured: false, seen: BTreeMap::new() }
+    }
+
+    /// Creates the choosers of all clients of a measurement.
+    pub fn for_measurement(seed: u64, measure: &Measure) -> impl Iterator<Item = Chooser> {
+        let Measure { clients, reads, keys, .. } = *measure;
+        let load = Load { clients, lasts: None, reads, keys, rate: None };
+        (0..clients.into())
+            .map(move |id| Chooser { is_measured: true, ..Chooser::new(id, seed, load.clone()) })
     }
 
     /// Returns a random number, which can be used as a seed.
@@ -49,9 +60,12 @@ impl Chooser {
     /// Returns the next key and operation.
     pub fn choose(&mut self) -> (String, Action) {
         let (number, is_read) = self.mix.next_operation();
-        let key = format!("load/{number}");
+        let key = if self.is_measured { measure::key(number) } else { format!("load/{number}") };
         if is_read {
             return (key, Action::Get);
+        }
+        if self.is_measured {
+            return (key, Action::Put(".".repeat(measure::VALUE_BYTES)));
         }
         let kind = self.mix.below(100);
         let action = if kind < CAS_PERCENT {

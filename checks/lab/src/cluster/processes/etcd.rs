@@ -19,7 +19,7 @@ use raftlab_client::client::{Failure as RequestFailure, HttpRequest, Options, Se
 use raftlab_core::NodeId;
 use raftlab_judge::history::Outcome;
 use raftlab_node::api::{EventDocument, Member, Members, PeerStatus, StatusDocument};
-use raftlab_node::units::micros;
+use raftlab_units::micros;
 use rustix::process::Signal;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -181,7 +181,7 @@ impl System for Etcd {
             "listen-client-urls": url(server.http),
             "advertise-client-urls": url(server.http),
             "initial-cluster": members.join(","),
-            "initial-cluster-state": if server.is_founder { "new" } else { "existing" },
+            "initial-cluster-state": if server.is_initial_voter { "new" } else { "existing" },
             "initial-cluster-token": processes.token,
             // The JSON gateway is on by default only if etcd starts without a configuration file.
             "enable-grpc-gateway": true,

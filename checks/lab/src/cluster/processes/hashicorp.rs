@@ -97,7 +97,8 @@ impl System for Hashicorp {
     ) -> Result<Vec<String>, Failure> {
         let run = &processes.run;
         let servers = processes.servers();
-        let voters = servers.iter().filter(|(other, _)| server.is_founder && server.knows.contains(other));
+        let voters =
+            servers.iter().filter(|(other, _)| server.is_initial_voter && server.knows.contains(other));
         let voters: Vec<_> = voters.map(|(name, server)| format!("{name}={}", server.peer)).collect();
         let listens = lock(&processes.system.listens).get(&name).copied().unwrap_or(server.peer);
         let mut arguments = tied::arguments(&processes.system.program);

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use raftlab_check::failure::Failure;
-use raftlab_check::format::float;
 use raftlab_client::load::{self as driver, Answer, Hooks, Plan, Target};
 use raftlab_judge::history::{Action, Outcome};
+use raftlab_units::format::float;
 
 use super::Processes;
 use super::clients::{client, options};

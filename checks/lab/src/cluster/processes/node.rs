@@ -7,6 +7,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use clap::CommandFactory;
 use raftlab_check::failure::Failure;
 use raftlab_check::verdict::exit;
 use raftlab_client::client::{Client, Options, Reason, Server as Connection};
@@ -16,6 +17,7 @@ use raftlab_node::api::{Consistency, MemberRequest, StatusDocument};
 use raftlab_node::chaos::ChaosRequest;
 use raftlab_node::peers::{Address, Peers};
 use raftlab_node::wire::Key;
+use raftlab_server::program::Flags;
 
 use self::links::{Links, Way};
 use super::clients::{CHANGE_TIMEOUT, client, written};
@@ -24,7 +26,7 @@ use super::{LOOKS_EVERY, Processes, Server, disks};
 use crate::cluster::backend::Backend;
 use crate::cluster::lock::lock;
 use crate::cluster::recording::JOURNALS;
-use crate::cluster::simulated::spec::spec;
+use crate::cluster::simulated::spec;
 use crate::run::metrics;
 use crate::scenario::{Injection, Proposal};
 
@@ -60,7 +62,7 @@ impl System for Node {
         {
             peers.insert(*name, Address { peer: *peer, http: Some(*http) });
         }
-        let state = if server.is_founder { "new" } else { "existing" };
+        let state = if server.is_initial_voter { "new" } else { "existing" };
         let mut arguments = vec!["node".to_string(), "--chaos".into(), "--until-stdin-closes".into()];
         if server.is_edited {
             // Without this flag, the server refuses to start with the edited initial voters.
@@ -88,8 +90,8 @@ impl System for Node {
     }
 
     fn check_flags(_: &Processes<Node>, flags: &[String]) -> Result<(), Failure> {
-        // The parser of the simulator finds mistakes before any server stops.
-        spec(flags).map(drop)
+        // Find mistakes before any server stops.
+        spec::parse(Flags::command(), flags).map(drop)
     }
 
     async fn status(_: &Processes<Node>, _: NodeId, connection: &mut Connection) -> Option<StatusDocument> {
@@ -254,12 +256,12 @@ async fn heal(processes: &Arc<Processes<Node>>) -> Result<(), Failure> {
     lock(&processes.system.clocks).clear();
     for server in processes.run.servers() {
         let is_up = processes.is_up(server);
-        let told = if is_up { tell(processes, server, &ChaosRequest::Heal).await } else { Ok(()) };
+        let healed = if is_up { tell(processes, server, &ChaosRequest::Heal).await } else { Ok(()) };
         // A server whose disk stalls during its start does not answer yet.
-        if told.is_err() || !is_up {
+        if healed.is_err() || !is_up {
             disks::heal(&processes.server(server)?.log_dir(Node::LOG_DIR))?;
         }
-        told?;
+        healed?;
     }
     Ok(())
 }

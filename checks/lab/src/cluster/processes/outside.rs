@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use raftlab_check::failure::Failure;
 use raftlab_core::NodeId;
 use raftlab_node::chaos::{Delivery, Direction, DiskFault, Fault as Counter, FaultCounters, Links};
-use raftlab_node::units::micros;
+use raftlab_units::micros;
 use rustix::process::Signal;
 
 use self::disk::Tracer;

@@ -8,11 +8,10 @@ use raftlab_node::metrics;
 use raftlab_sim::{ClientId, ClientResponse, FinishedRequest, ServerEvent, World};
 
 use super::clients::Crew;
-use super::measure::Askers;
-use super::workers::{outcome, reason};
+use super::workers::{Workers, outcome, reason};
 use crate::cluster::backend::Request;
 use crate::cluster::recording::{Recording, SAMPLES_EVERY_US, Samples};
-use raftlab_judge::history::Outcome;
+use raftlab_judge::history::{Operation, Outcome};
 
 /// A world and its clients.
 #[derive(Debug)]
@@ -20,10 +19,8 @@ pub struct Inner {
     pub world: World,
     /// Clients of the current load.
     pub crew: Option<Crew>,
-    /// Clients of the current measurement.
-    pub askers: Option<Askers>,
-    /// Clients of all measurements so far. Later measurements reuse them.
-    pub measurers: Vec<ClientId>,
+    /// Clients of the current measurement, and their finished operations.
+    pub measured: Option<(Workers, Vec<Operation>)>,
     /// Requests that a scenario sent one by one, with their numbers.
     pub requests: BTreeMap<ClientId, (u64, Request)>,
     /// Client that changes the membership.
@@ -43,6 +40,9 @@ impl Inner {
         awaited: Option<ClientId>,
     ) -> Option<ClientResponse> {
         loop {
+            if let Some((workers, _)) = &mut self.measured {
+                workers.tick(&mut self.world);
+            }
             let crew = self.crew.as_ref().map_or(u64::MAX, Crew::next_at);
             let stop = until.min(self.sample_at).min(crew).max(self.world.now().0);
             if let Some(finished) = self.world.run(Time(stop)) {
@@ -52,8 +52,8 @@ impl Inner {
                 }
                 if let Some((number, request)) = self.requests.remove(&finished.client) {
                     end_request(run, number, &request, &finished);
-                } else if let Some(askers) = &mut self.askers {
-                    askers.receive(&mut self.world, &finished);
+                } else if let Some((workers, operations)) = &mut self.measured {
+                    operations.extend(workers.receive(&finished));
                 } else if let Some(crew) = &mut self.crew {
                     crew.receive(&mut self.world, run, &finished);
                 }
@@ -111,7 +111,7 @@ impl Inner {
             let log = format!("{}  INFO term={} {text}\n", wall_clock(at.0), term.0);
             self.logs.entry(format!("{server}.log")).or_default().push_str(&log);
             if kind == "ended" {
-                let incarnation = self.world.server(server).map(|server| server.lives);
+                let incarnation = self.world.server(server).map(|server| server.incarnations);
                 let text = format!("{server} ended by itself: {text}");
                 run.add_crash(run.now(), ("end", None), server, &text, incarnation);
                 continue;

@@ -1,7 +1,7 @@
 //! The clients of a load in a simulated world.
 
-use raftlab_node::units::micros;
 use raftlab_sim::{FinishedRequest, World};
+use raftlab_units::micros;
 
 use super::workers::Workers;
 use crate::cluster::load::Tally;

@@ -7,35 +7,25 @@
 use std::ops::Range;
 
 use raftlab_check::failure::Failure;
-use raftlab_check::format::float;
 use raftlab_check::verdict::exit;
-use raftlab_client::load::OperationMix;
 use raftlab_core::NodeId;
-use raftlab_node::kv::{Bytes, Operation};
+use raftlab_judge::history::{Action, Operation, Outcome};
 use raftlab_node::syncs::percentile;
-use raftlab_node::units::micros;
-use raftlab_sim::{ClientId, ClientRequest, ClientResponse, FinishedRequest, World};
+use raftlab_sim::ClientResponse;
+use raftlab_units::format::float;
+use raftlab_units::micros;
 
+use super::workers::{Workers, request};
 use super::{Inner, Simulated};
 use crate::cluster::load::STOP_TIMEOUT;
+use crate::cluster::load::chooser::Chooser;
 use crate::cluster::measure::{VALUE_BYTES, key, not_filled, nothing_read, warm_up};
 use crate::cluster::recording::Recording;
 use crate::cluster::view::View;
 use crate::run::measured::{Costs, Sample};
 use crate::scenario::Measure;
 
-/// The clients of a measurement. Each sends its next request as soon as the last one has ended.
-#[derive(Debug)]
-pub struct Askers {
-    /// Clients, and whether each is reading.
-    all: Vec<(ClientId, bool)>,
-    mix: OperationMix,
-    value: String,
-    is_ending: bool,
-    counted: Counted,
-}
-
-/// Responses in the current window.
+/// Responses in one window.
 #[derive(Debug, Default)]
 struct Counted {
     /// Latencies of successful reads, in microseconds.
@@ -51,50 +41,6 @@ struct Work {
     syncs: u64,
 }
 
-impl Askers {
-    fn begin(
-        world: &mut World,
-        clients: Vec<ClientId>,
-        measure: &Measure,
-        (seed, window): (u64, u64),
-    ) -> Askers {
-        // Count down from `u64::MAX` to get other random numbers than the clients of loads, which count up.
-        let mix = OperationMix::new(seed, u64::MAX - window, measure.keys.into(), measure.reads);
-        let mut askers = Askers {
-            all: clients.into_iter().map(|client| (client, false)).collect(),
-            mix,
-            value: ".".repeat(VALUE_BYTES),
-            is_ending: false,
-            counted: Counted::default(),
-        };
-        (0..askers.all.len()).for_each(|at| askers.ask(world, at));
-        askers
-    }
-
-    /// Counts a response, if it is for one of these clients, and sends the client's next request.
-    pub fn receive(&mut self, world: &mut World, finished: &FinishedRequest) {
-        let Some(at) = self.all.iter().position(|(client, _)| *client == finished.client) else { return };
-        match finished.response {
-            ClientResponse::NotDone(_) | ClientResponse::Unknown(_) => self.counted.failed += 1,
-            _ if self.all[at].1 => self.counted.reads_us.push(finished.at.0 - finished.asked_at.0),
-            _ => self.counted.writes += 1,
-        }
-        if !self.is_ending {
-            self.ask(world, at);
-        }
-    }
-
-    fn ask(&mut self, world: &mut World, at: usize) {
-        let (number, is_read) = self.mix.next_operation();
-        let key = Bytes::from(key(number).as_str());
-        let request =
-            if is_read { ClientRequest::Get(key) } else { ClientRequest::Execute(put(key, &self.value)) };
-        let (client, reads_now) = &mut self.all[at];
-        *reads_now = is_read;
-        world.request(*client, request);
-    }
-}
-
 impl Simulated {
     /// Writes keys before a measurement.
     ///
@@ -105,8 +51,7 @@ impl Simulated {
         let mut inner = self.inner();
         let client = inner.operator;
         for number in keys {
-            let key = Bytes::from(key(number.into()).as_str());
-            inner.world.request(client, ClientRequest::Execute(put(key, &".".repeat(VALUE_BYTES))));
+            inner.world.request(client, request(&key(number.into()), &Action::Put(".".repeat(VALUE_BYTES))));
             if let Some(ClientResponse::NotDone(why) | ClientResponse::Unknown(why)) =
                 inner.advance(&self.run, u64::MAX, Some(client))
             {
@@ -133,13 +78,19 @@ impl Simulated {
         let is_counted = measure.reads.1 == 0;
         let lasts = micros(measure.lasts);
         let idle = is_counted.then(|| inner.works_for(&self.run, leader, lasts));
-        let asking = inner.askers_of(measure);
-        let askers = Askers::begin(&mut inner.world, asking, measure, (self.run.workload.seed(), window));
-        inner.askers = Some(askers);
+        let mut workers = Workers::default();
+        let seed = self.run.workload.seed().wrapping_add(window);
+        workers.add(&mut inner.world, Chooser::for_measurement(seed, measure), &[]);
+        inner.measured = Some((workers, Vec::new()));
         inner.works_for(&self.run, leader, micros(warm_up(measure)));
-        inner.askers.iter_mut().for_each(|askers| askers.counted = Counted::default());
+        inner.measured.iter_mut().for_each(|(_, operations)| operations.clear());
         let busy = inner.works_for(&self.run, leader, lasts);
-        let counted = inner.end_askers(&self.run);
+        let (workers, operations) = inner.measured.take().unwrap_or_default();
+        // Wait for the last responses, which do not count. This ends because requests have a timeout.
+        while workers.clients().any(|client| inner.world.is_busy(client)) {
+            inner.works_for(&self.run, leader, micros(STOP_TIMEOUT) / 100);
+        }
+        let counted = Counted::of(&operations);
         drop(inner);
         let after = self.view();
         // If the leader changed, its work is not comparable.
@@ -171,30 +122,6 @@ impl Inner {
         let appends = sent.filter(|(kind, _)| *kind == "append_entries").map(|(_, count)| count).sum();
         Work { appends, syncs: server.syncs.counts().buckets.iter().sum() }
     }
-
-    /// Returns as many clients as the measurement needs. Clients of earlier measurements are reused.
-    fn askers_of(&mut self, measure: &Measure) -> Vec<ClientId> {
-        let wanted = usize::try_from(measure.clients).unwrap_or(usize::MAX);
-        while self.measurers.len() < wanted {
-            let client = self.world.client(None);
-            self.measurers.push(client);
-        }
-        self.measurers[..wanted].to_vec()
-    }
-
-    /// Stops the measuring clients, and waits for their last responses. Returns the counts without those responses.
-    fn end_askers(&mut self, run: &Recording) -> Counted {
-        let Some(askers) = &mut self.askers else { return Counted::default() };
-        askers.is_ending = true;
-        let counted = std::mem::take(&mut askers.counted);
-        // This ends because requests have a timeout.
-        while self.measurers.iter().any(|client| self.world.is_busy(*client)) {
-            let until = self.world.now().0 + micros(STOP_TIMEOUT) / 100;
-            self.advance(run, until, None);
-        }
-        self.askers = None;
-        counted
-    }
 }
 
 impl Work {
@@ -210,6 +137,18 @@ impl Work {
 }
 
 impl Counted {
+    fn of(operations: &[Operation]) -> Counted {
+        let mut counted = Counted::default();
+        for operation in operations {
+            match (&operation.outcome, operation.end_us) {
+                (Outcome::Read(_), Some(end_us)) => counted.reads_us.push(end_us - operation.start_us),
+                (Outcome::Done, _) => counted.writes += 1,
+                _ => counted.failed += 1,
+            }
+        }
+        counted
+    }
+
     fn sample(self, measure: &Measure, fsync_p50_us: f64, costs: Option<Costs>) -> Result<Sample, Failure> {
         let Counted { mut reads_us, writes, failed } = self;
         if reads_us.is_empty() {
@@ -227,8 +166,4 @@ impl Counted {
             failed,
         })
     }
-}
-
-fn put(key: Bytes, value: &str) -> Operation {
-    Operation::Put { key, value: value.into() }
 }

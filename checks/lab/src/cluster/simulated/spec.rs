@@ -1,12 +1,12 @@
 //! Settings of simulated servers from the flags of the program `node`.
 
-use clap::Parser;
+use clap::{Args, Command, FromArgMatches};
 use raftlab_check::failure::Failure;
 use raftlab_check::gallery;
 use raftlab_check::nearest::unknown;
 use raftlab_core::Rule;
 use raftlab_model::Weakening;
-use raftlab_server::program::Flags;
+use raftlab_server::program::{MAX_ENTRIES, RaftFlags};
 use raftlab_sim::Spec;
 
 use crate::random::host_bugs::simulated;
@@ -39,29 +39,41 @@ pub fn without(flags: &[String]) -> Result<(Option<Weakening>, Vec<String>), Fai
     Ok((Some(rule), [&flags[..at], &flags[at + 2..]].concat()))
 }
 
-/// Parses additional flags of the program `node`.
+/// Returns the settings of simulated servers. They have only those flags of `node` that set how the protocol works.
 ///
 /// # Errors
 ///
-/// If the program would reject the flags.
+/// If a flag is invalid, or only real servers have it.
 pub fn spec(flags: &[String]) -> Result<Spec, Failure> {
-    // Required flags that make no difference in the simulator.
-    let always = "node --name n1 --data-dir simulated --listen-peer 127.0.0.1:1 --listen-http 127.0.0.1:2 \
-                  --initial-cluster n1=127.0.0.1:1 --cluster-key-file none";
-    let all = always.split_whitespace().map(String::from).chain(flags.iter().cloned());
-    let flags = Flags::try_parse_from(all).map_err(|error| {
+    parse(RaftFlags::augment_args(Command::new("node")), flags).map_err(|mut failure| {
+        if failure.message.starts_with("unexpected argument") {
+            failure.message +=
+                ": simulated servers do not have it. `lab node --help` lists the flags for `--on udp`";
+        }
+        failure
+    })
+}
+
+/// Parses flags that `command` accepts, and returns the settings of the protocol among them.
+///
+/// # Errors
+///
+/// If a flag is unknown or invalid.
+pub fn parse(command: Command, flags: &[String]) -> Result<Spec, Failure> {
+    let command = command.no_binary_name(true).args_override_self(true).mut_args(|flag| flag.required(false));
+    let flags = command.try_get_matches_from(flags).and_then(|matches| RaftFlags::from_arg_matches(&matches));
+    let flags = flags.map_err(|error| {
         let text = error.render().to_string();
         let first = text.lines().next().unwrap_or_default().trim_start_matches("error: ").to_string();
         Failure::usage(first)
     })?;
-    let options =
-        flags.options().map_err(|error| Failure { exit: error.exit_code(), message: error.to_string() })?;
+    let settings = flags.settings(0).map_err(|error| Failure::usage(error.to_string()))?;
     Ok(Spec {
-        features: options.config.features(),
-        timing: options.settings.timing,
-        disk_io: options.settings.disk_io,
-        snapshot_entries: options.settings.snapshot_entries,
-        max_entries: options.config.max_entries(),
+        features: flags.features(settings.timing),
+        timing: settings.timing,
+        disk_io: settings.disk_io,
+        snapshot_entries: settings.snapshot_entries,
+        max_entries: MAX_ENTRIES,
         max_chunk: CHUNK_BYTES,
         segment_bytes: SEGMENT_BYTES,
     })

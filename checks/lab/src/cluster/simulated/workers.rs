@@ -2,8 +2,8 @@
 
 use raftlab_core::{NodeId, Span};
 use raftlab_node::kv::{Bytes, Operation as Done, Response};
-use raftlab_node::units::micros;
 use raftlab_sim::{ClientId, ClientRequest, ClientResponse, FinishedRequest, World};
+use raftlab_units::micros;
 
 use super::super::load::chooser::Chooser;
 use crate::scenario::Load;
@@ -42,12 +42,18 @@ impl Workers {
     /// Starts more clients. `first` is the number in the history of the first client that was ever started here, and
     /// must be the same in every call. If `only` is not empty, each client uses one of these servers and no other.
     pub fn begin(&mut self, world: &mut World, (first, seed): (u64, u64), load: &Load, only: &[NodeId]) {
-        let (now, before) = (world.now().0, self.0.len() as u64);
-        for at in 0..u64::from(load.clients) {
-            let mut chooser = Chooser::new(first + before + at, seed, load.clone());
+        let first = first + self.0.len() as u64;
+        let choosers = (0..u64::from(load.clients)).map(|at| Chooser::new(first + at, seed, load.clone()));
+        self.add(world, choosers, only);
+    }
+
+    /// Starts one client for each chooser. `only` is as in [`begin`](Workers::begin).
+    pub fn add(&mut self, world: &mut World, choosers: impl Iterator<Item = Chooser>, only: &[NodeId]) {
+        let now = world.now().0;
+        for (at, mut chooser) in choosers.enumerate() {
             let pace = chooser.pace().map(|(each, first)| (micros(each), micros(first)));
             let next_at = now + pace.map_or(0, |(each, first)| each + first);
-            let only = only.iter().copied().cycle().nth(usize::try_from(at).unwrap_or(0));
+            let only = only.iter().copied().cycle().nth(at);
             let (client, has_one_server) = (world.client(only), only.is_some());
             let pace = pace.map(|(each, _)| each);
             self.0.push(Worker { client, has_one_server, chooser, pace, next_at, in_progress: None });
@@ -58,6 +64,11 @@ impl Workers {
     pub fn next_at(&self) -> u64 {
         let idle = self.0.iter().filter(|worker| worker.in_progress.is_none());
         idle.map(|worker| worker.next_at).min().unwrap_or(u64::MAX)
+    }
+
+    /// Returns the ids of these clients in the world.
+    pub fn clients(&self) -> impl Iterator<Item = ClientId> {
+        self.0.iter().map(|worker| worker.client)
     }
 
     /// Returns whether no client waits for a response.

@@ -1,13 +1,14 @@
 //! Causes: slow and stalled disks.
 
-use raftlab_check::format::duration;
+use raftlab_units::format::duration;
 
-use super::super::argument::{Argument, DECISIVE, STRONG, WEAK};
+use super::super::argument::Argument;
 use super::super::disks::{Disk, together};
 use super::super::facts::Facts;
 use super::super::leaders::Change;
 use super::super::logs::Kind;
 use super::super::systems::System;
+use super::super::weight::{DECISIVE, STRONG, WEAK};
 use crate::run::clock::Span;
 use crate::run::files::Second;
 

@@ -1,11 +1,12 @@
 //! Causes: membership.
 
-use raftlab_check::format::duration;
+use raftlab_units::format::duration;
 
-use super::super::argument::{Argument, DECISIVE, STRONG, WEAK};
+use super::super::argument::Argument;
 use super::super::facts::Facts;
 use super::super::leaders::{Change, Why};
 use super::super::logs::{Kind, Remark};
+use super::super::weight::{DECISIVE, STRONG, WEAK};
 
 /// Collects evidence for and against this cause: a membership change bypassed the log. Servers have different voters at
 /// the same index.

@@ -1,8 +1,8 @@
 //! Causes: the network.
 
-use raftlab_check::format::duration;
+use raftlab_units::format::duration;
 
-use super::super::argument::{Argument, DECISIVE, STRONG, WEAK};
+use super::super::argument::Argument;
 use super::super::disks::delta;
 use super::super::facts::Facts;
 use super::super::leaders::Change;
@@ -10,6 +10,7 @@ use super::super::logs::Kind;
 use super::super::network::{Isolation, Link, flickers};
 use super::super::replication::Backlog;
 use super::super::series::{Series, Then};
+use super::super::weight::{DECISIVE, STRONG, WEAK};
 use super::disks::slow_majority;
 use crate::run::clock::Span;
 use crate::run::sample::{Role, Sample};

@@ -1,12 +1,13 @@
 //! Causes: processes.
 
-use raftlab_check::format::duration;
+use raftlab_units::format::duration;
 
-use super::super::argument::{Argument, DECISIVE, STRONG, WEAK};
+use super::super::argument::Argument;
 use super::super::facts::Facts;
 use super::super::leaders::Change;
 use super::super::logs::Kind;
 use super::super::series::{Silence, Then};
+use super::super::weight::{DECISIVE, STRONG, WEAK};
 
 /// Collects evidence for and against this cause: a leader crashed. It stopped answering, and then a new process
 /// answered, or none.

@@ -1,11 +1,12 @@
 //! Causes: settings, clocks, load.
 
-use raftlab_check::format::{duration, float};
+use raftlab_units::format::{duration, float};
 
-use super::super::argument::{Argument, DECISIVE, STRONG, WEAK};
+use super::super::argument::Argument;
 use super::super::disks::delta;
 use super::super::facts::Facts;
 use super::super::logs::Kind;
+use super::super::weight::{DECISIVE, STRONG, WEAK};
 
 /// CPU utilization from which on a server counts as saturated; 1.0 is one core.
 const BUSY: f64 = 0.9;

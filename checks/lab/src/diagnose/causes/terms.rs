@@ -1,12 +1,13 @@
 //! Causes: terms.
 
-use raftlab_check::format::duration;
+use raftlab_units::format::duration;
 
-use super::super::argument::{Argument, DECISIVE, STRONG, WEAK};
+use super::super::argument::Argument;
 use super::super::elections::Deposed;
 use super::super::facts::Facts;
 use super::super::logs::Kind;
 use super::super::network::Isolation;
+use super::super::weight::{DECISIVE, STRONG, WEAK};
 use super::network::{FLAPS, flaps};
 use crate::run::clock::Span;
 

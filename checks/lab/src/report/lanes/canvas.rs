@@ -95,5 +95,5 @@ pub(super) fn box_path(d: &mut String, area: Area) {
 
 /// Estimates the width of a text in pixels, for a font size.
 pub(super) fn width(text: &str, size: f64) -> f64 {
-    raftlab_check::format::float(text.chars().count() as u64) * size * 0.61
+    raftlab_units::format::float(text.chars().count() as u64) * size * 0.61
 }

@@ -2,9 +2,9 @@
 
 use std::fmt::Write as _;
 
-use raftlab_check::format::float;
+use raftlab_units::format::float;
 
-use super::super::Told;
+use super::super::Sources;
 use super::canvas::{Anchor, Area, Canvas, box_path, num, width};
 use crate::run::fault_windows::{FaultKind, FaultWindow};
 use crate::run::read::Run;
@@ -53,11 +53,11 @@ pub(super) enum Swatch {
 
 impl<'a> Frame<'a> {
     /// Creates a chart that contains only its title.
-    pub fn new(told: &'a Told) -> Frame<'a> {
+    pub fn new(sources: &'a Sources) -> Frame<'a> {
         let mut canvas = Canvas::default();
         canvas.text((12.0, 22.0), Anchor::Start, "lv-title", TITLE);
-        let bands = &told.findings.fault_windows;
-        Frame { canvas, run: told.run, bands, y: 34.0 }
+        let bands = &sources.findings.fault_windows;
+        Frame { canvas, run: sources.run, bands, y: 34.0 }
     }
 
     /// Returns the x coordinate of a moment.

@@ -1,6 +1,6 @@
 //! Mean with a 95 % confidence interval.
 
-use raftlab_check::format::float;
+use raftlab_units::format::float;
 use serde::{Deserialize, Serialize};
 
 /// Student's t for 95 %, by degrees of freedom from 1 on.

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use raftlab_check::format::grouped;
+use raftlab_units::format::grouped;
 
 use super::{Document, Interval, Row};
 

@@ -3,11 +3,12 @@
 use std::fmt;
 use std::path::Path;
 
-use raftlab_check::format::{float, grouped};
 use raftlab_judge::history::{History, Operation, Outcome};
-use serde_json::Value;
+use raftlab_units::format::{float, grouped};
 
+use crate::report::document::Document;
 use crate::report::micros;
+use crate::run::files::EventLine;
 
 /// Minimum difference between two numbers of operations that can matter.
 const OPERATIONS_MIN: u64 = 5;
@@ -83,26 +84,20 @@ impl fmt::Display for Amount {
 }
 
 /// Returns the figures of a run, the most important ones first.
-pub fn figures(report: &Value, verdict: &str, dir: &Path) -> Vec<Figure> {
-    let number = |pointer: &str| report.pointer(pointer).and_then(Value::as_f64);
-    let count = |pointer: &str| report.pointer(pointer).and_then(Value::as_u64);
-    let time =
-        |pointer: &str, us: f64| number(pointer).map_or(Amount::Missing, |time| Amount::Time(time * us));
+pub fn figures(report: &Document, verdict: &str, dir: &Path) -> Vec<Figure> {
+    let Document { clients, leadership, servers, .. } = report;
+    let time = |us: Option<f64>| us.map_or(Amount::Missing, Amount::Time);
     // Without a load, a pause between operations is no outage: the scenario itself pauses.
-    let has_load =
-        ["done", "failed", "unknown"].iter().any(|own| count(&format!("/clients/{own}")) > Some(0));
+    let has_load = clients.done + clients.failed + clients.unknown > 0;
     let load = |value: Amount| if has_load { value } else { Amount::Missing };
-    let operations = |pointer: &str| load(count(pointer).map_or(Amount::Missing, Amount::Operations));
-    let servers = report["servers"].as_array().cloned().unwrap_or_default();
-    let leaderships =
-        servers.iter().filter_map(|server| server["terms_led"].as_array()).map(Vec::len).sum::<usize>();
+    let operations = |count: u64| load(Amount::Operations(count));
+    let leaderships: usize = servers.iter().map(|server| server.terms_led.len()).sum();
     let led =
-        number("/leadership/first_at_seconds").zip(number("/seconds")).zip(number("/leadership/led_seconds"));
-    let terms = report.pointer("/figures/servers").and_then(Value::as_object).map(|servers| {
-        let last = |own: &Value| own["terms"].as_array().and_then(|terms| terms.last()?.as_u64());
-        servers.values().filter_map(last).max().unwrap_or(0)
+        leadership.first_at_seconds.map(|first| 100.0 * leadership.led_seconds / (report.seconds - first));
+    let terms = report.figures.as_ref().map(|figures| {
+        figures.servers.values().filter_map(|server| server.terms.last().copied()).max().unwrap_or(0)
     });
-    let fsync = servers.iter().filter_map(|server| server["fsync_p50_us"].as_u64()).max();
+    let fsync = servers.iter().filter_map(|server| server.fsync_p50_us).max();
     let figure = |name, clause, value| Figure { name, clause, value };
     let violated = verdict.split_once("expected violation found: ").map(|(_, properties)| properties);
     vec![
@@ -113,20 +108,20 @@ pub fn figures(report: &Value, verdict: &str, dir: &Path) -> Vec<Figure> {
             "the number of leader changes is {}",
             Amount::Few(leaderships.saturating_sub(1) as u64),
         ),
-        figure("longest outage", "the longest outage is {}", load(time("/clients/longest_without_ms", 1e3))),
-        figure("operations done", "clients finish {} operations", operations("/clients/done")),
-        figure("failed", "", operations("/clients/failed")),
-        figure("unknown", "", operations("/clients/unknown")),
-        figure("p99", "the p99 latency is {}", time("/clients/p99_us", 1.0)),
-        figure("p50", "", time("/clients/p50_us", 1.0)),
-        figure("last term", "", terms.map_or(Amount::Missing, Amount::Few)),
         figure(
-            "had a leader",
-            "",
-            led.map_or(Amount::Missing, |((first, end), led)| Amount::Share(100.0 * led / (end - first))),
+            "longest outage",
+            "the longest outage is {}",
+            load(time(clients.longest_without_ms.map(|ms| ms * 1e3))),
         ),
-        figure("longest without a leader", "", time("/leadership/longest_without_seconds", 1e6)),
-        figure("slowest fsync p50", "", fsync.map_or(Amount::Missing, |us| Amount::Time(float(us)))),
+        figure("operations done", "clients finish {} operations", operations(clients.done)),
+        figure("failed", "", operations(clients.failed)),
+        figure("unknown", "", operations(clients.unknown)),
+        figure("p99", "the p99 latency is {}", time(clients.p99_us.map(float))),
+        figure("p50", "", time(clients.p50_us.map(float))),
+        figure("last term", "", terms.map_or(Amount::Missing, Amount::Few)),
+        figure("had a leader", "", led.map_or(Amount::Missing, Amount::Share)),
+        figure("longest without a leader", "", Amount::Time(leadership.longest_without_seconds * 1e6)),
+        figure("slowest fsync p50", "", time(fsync.map(float))),
         figure("responses", "", responses(dir)),
     ]
 }
@@ -134,12 +129,11 @@ pub fn figures(report: &Value, verdict: &str, dir: &Path) -> Vec<Figure> {
 /// Describes how many uncommitted entries were truncated, and at which servers.
 fn truncated(dir: &Path) -> Amount {
     let text = std::fs::read_to_string(dir.join("events.jsonl")).unwrap_or_default();
-    let events = text.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
-    let of = |event: Value| {
-        let (server, text) = (event["server"].as_str()?.to_string(), event["text"].as_str()?.to_string());
-        Some(format!("{} at {server}", text.split(' ').next()?))
-    };
-    let all: Vec<_> = events.filter(|event| event["kind"] == "truncated").filter_map(of).collect();
+    let events = text.lines().filter_map(|line| Some(serde_json::from_str::<EventLine>(line).ok()?.event));
+    let truncations = events.filter(|event| event.kind == "truncated");
+    let all: Vec<_> = truncations
+        .filter_map(|event| Some(format!("{} at {}", event.text.split(' ').next()?, event.server)))
+        .collect();
     Amount::Fact(if all.is_empty() { "none".into() } else { all.join(", ") })
 }
 

@@ -3,13 +3,12 @@
 use std::net::SocketAddr;
 
 use raftlab_node::api::{PeerStatus, StatusDocument};
+use raftlab_units::format::{float, latency};
 use ratatui::buffer::Buffer;
 use ratatui::layout::{Constraint, Layout, Rect};
 use ratatui::style::{Color, Modifier, Style};
 use ratatui::text::Line;
 use ratatui::widgets::{Row as TableRow, Table, Widget};
-
-use crate::ctl::endpoint::millis;
 
 /// Names and widths of the columns.
 const COLUMNS: [(&str, u16); 13] = [
@@ -133,7 +132,7 @@ fn table_row<'a>(row: &Row, leader: Option<&StatusDocument>) -> TableRow<'a> {
     let peer = leader.and_then(|leader| leader.peers.iter().find(|peer| peer.server == status.server));
     let known = |known: Option<String>| known.unwrap_or("-".into());
     let lag = known(peer.map(|PeerStatus { lag, .. }| lag.to_string()));
-    let round_trip = known(peer.and_then(|peer| peer.round_trip_us).map(millis));
+    let round_trip = known(peer.and_then(|peer| peer.round_trip_us).map(float).map(latency));
     let cells = [
         status.server.clone(),
         status.role.clone(),
@@ -143,8 +142,8 @@ fn table_row<'a>(row: &Row, leader: Option<&StatusDocument>) -> TableRow<'a> {
         status.applied.to_string(),
         lag,
         round_trip,
-        millis(status.fsync_p50_us),
-        millis(status.fsync_p99_us),
+        latency(float(status.fsync_p50_us)),
+        latency(float(status.fsync_p99_us)),
         known(row.per_second.map(|rate| format!("{rate:.0}"))),
         status.keys.to_string(),
         status.waiting.to_string(),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use raftlab_node::units::{duration, micros};
+use raftlab_units::{duration, micros};
 use serde_json::Value;
 
 /// Flag with the path of the etcd executable. It is not passed on to etcd.

@@ -10,7 +10,7 @@ use std::time::Duration;
 use raftlab_check::failure::Failure;
 use raftlab_core::NodeId;
 use raftlab_node::chaos::{DiskFault, Fault as Counter};
-use raftlab_node::units::micros;
+use raftlab_units::micros;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 use rustix::process::geteuid;

@@ -35,6 +35,11 @@ pub fn duration(us: u64) -> String {
     }
 }
 
+/// Formats a latency given in microseconds as `0.85 ms`. Latencies have one unit, so that they are easy to compare.
+pub fn latency(us: f64) -> String {
+    format!("{:.2} ms", us / 1e3)
+}
+
 /// Formats a time in microseconds as seconds with two decimals: `3.20 s`. Use it for points in time.
 pub fn seconds(us: u64) -> String {
     format!("{:.2} s", Duration::from_micros(us).as_secs_f64())

@@ -1,0 +1,51 @@
+//! Durations and numbers, as people write and read them. All programs parse and [format](mod@format) them in the same way.
+
+pub mod format;
+
+use std::time::Duration;
+
+/// Longest duration allowed in a flag, a scenario or a fault. It is longer than any run, and cannot overflow a clock.
+pub const DURATION_MAX: Duration = Duration::from_secs(24 * 3600);
+
+/// Parses a duration such as `100ms`, `1.5s`, `250us`, `2m` or `1h`.
+///
+/// # Errors
+///
+/// Returns an error if the text has another form, or if the duration is longer than [`DURATION_MAX`].
+pub fn duration(text: &str) -> Result<Duration, String> {
+    let time = Duration::try_from_secs_f64(seconds(text)?).ok().filter(|time| *time <= DURATION_MAX);
+    time.ok_or_else(|| {
+        format!("{text} is out of range: a duration is 0 to {} minutes", DURATION_MAX.as_secs() / 60)
+    })
+}
+
+/// Parses a [`duration`] of any length, or a plain number of seconds.
+///
+/// # Errors
+///
+/// Returns an error if the text has another form, or if the duration is negative.
+pub fn duration_or_seconds(text: &str) -> Result<Duration, String> {
+    let seconds = text.parse().or_else(|_| seconds(text))?;
+    Duration::try_from_secs_f64(seconds).map_err(|_| format!("{text} is out of range for a duration"))
+}
+
+/// Converts a number with a unit to seconds.
+fn seconds(text: &str) -> Result<f64, String> {
+    const FORM: &str = "write a duration as 100ms, 1.5s or 2m";
+    let split = text.find(|c: char| c.is_ascii_alphabetic()).unwrap_or(text.len());
+    let (number, unit) = text.split_at(split);
+    let unit = match unit {
+        "us" => 1e-6,
+        "ms" => 1e-3,
+        "s" => 1.0,
+        "m" => 60.0,
+        "h" => 3600.0,
+        _ => return Err(FORM.into()),
+    };
+    number.trim().parse().map(|number: f64| number * unit).map_err(|_| FORM.into())
+}
+
+/// Returns a duration in microseconds.
+pub fn micros(time: Duration) -> u64 {
+    u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
+}

@@ -185,7 +185,7 @@ pub struct BoundsArgs {
     /// Maximum number of log entries in one message
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     pub max_entries: Option<u32>,
-    /// Durability of writes
+    /// Moment at which disk writes become durable
     #[arg(long, value_enum, value_name = "KIND")]
     pub disk: Option<DiskArg>,
     /// Faults of the network

@@ -25,10 +25,10 @@ pub struct Part {
     pub links: Vec<(String, String)>,
 }
 
-/// Evidence of one system.
+/// Evidence from one Raft implementation.
 #[derive(Clone, Debug, Default)]
 pub struct Evidence {
-    /// Name and version of the system.
+    /// Name and version of the Raft implementation that was tested, such as raftlab or etcd.
     pub system: String,
     /// Lines of evidence.
     pub lines: Vec<String>,

@@ -299,7 +299,12 @@ impl CheckReport {
             Verdict::Verified => self.verdict.explanation().to_string(),
             Verdict::Incomplete => match &outcome.violation {
                 Some(endless) => {
-                    format!("no violation so far, but the search would never end: {}", endless.why)
+                    let repeated = endless.story.most_repeated().map(|step| format!("; it repeats {step}"));
+                    format!(
+                        "no violation so far, but the search would never end: {}{}",
+                        endless.why,
+                        repeated.unwrap_or_default()
+                    )
                 }
                 None => format!("no violation so far; {}", outcome.limit.map_or("", Limit::description)),
             },
@@ -310,7 +315,8 @@ impl CheckReport {
                     0 => String::new(),
                     _ => format!(", and {never} kinds of action were not taken"),
                 };
-                format!("no violation, but {missing} witnesses were not reached{actions}")
+                let witnesses = if missing == 1 { "witness was" } else { "witnesses were" };
+                format!("no violation, but {missing} {witnesses} not reached{actions}")
             }
             Verdict::Violated | Verdict::Unexpected | Verdict::Error => {
                 outcome.violation.as_ref().map_or(String::new(), |violation| {

@@ -51,6 +51,17 @@ impl Story {
         Some(story)
     }
 
+    /// Describes the kind of step that is taken most often, and the latest among equals. `None` if no kind is repeated.
+    pub fn most_repeated(&self) -> Option<String> {
+        let kind = |step: &Step| match &step.at {
+            Some((_, Event::Deliver { message, .. })) => format!("the delivery of {}", message.body.name()),
+            _ => format!("`{}`", step.label),
+        };
+        let kinds: Vec<String> = self.steps.iter().map(kind).collect();
+        let count = |kind: &String| kinds.iter().filter(|other| *other == kind).count();
+        kinds.iter().max_by_key(|kind| count(kind)).filter(|kind| count(kind) > 1).cloned()
+    }
+
     /// Takes one more step. Returns `None` if it is not possible.
     pub fn push(&mut self, model: &RaftModel, action: Action) -> Option<&Step> {
         let before = self.last();

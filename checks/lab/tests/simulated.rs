@@ -69,6 +69,32 @@ fn every_scenario_meets_its_expectations() {
 }
 
 #[test]
+fn the_verdict_names_the_point_of_a_scenario() {
+    for (name, point) in [
+        ("minority", "After `isolate n1`, the minority cannot commit x = minority"),
+        ("lost-write", "x = new survives `kill n1`"),
+        ("flapping-fast-log", "One leader for 5 s after `move-log n3`"),
+    ] {
+        let text = all_output(&lab(&["run", name, "--dir", dir(&format!("point-{name}")).to_str().unwrap()]));
+        assert!(text.contains(&format!("VERDICT VERIFIED  {point}")), "{text}");
+    }
+}
+
+#[test]
+fn the_page_of_a_run_ends_where_its_journals_end() {
+    let run = dir("page-ends");
+    let page = || std::fs::read_to_string(run.join("index.html")).unwrap();
+    lab(&["run", "truncated", "--dir", run.to_str().unwrap()]);
+    assert!(page().contains("client: write y = new") && page().contains("n1 leads term 2 after"));
+    let journals = std::fs::read_dir(run.join("journals")).unwrap().map(|file| file.unwrap());
+    for file in journals.filter(|file| file.file_name().to_string_lossy().starts_with("n2")) {
+        std::fs::remove_file(file.path()).unwrap();
+    }
+    lab(&["report", run.to_str().unwrap()]);
+    assert!(!page().contains("client: write y = new") && page().contains("the story ends early"));
+}
+
+#[test]
 fn two_runs_with_the_same_seed_write_identical_files() {
     let run = |name: &str| {
         let dir = dir(name);
@@ -146,7 +172,8 @@ fn compare_prints_two_runs_in_one_table() {
     assert!(term(0) > term(1) + 2, "a server without pre-vote rejoins with a high term: {json}");
     let conclusion = json["conclusion"].as_str().unwrap();
     assert!(
-        conclusion.starts_with("With pre-vote=on, the number of leader changes is 1 instead of 2, "),
+        conclusion
+            .starts_with("With pre-vote=on, the number of unplanned leader changes is 0 instead of 1, "),
         "{conclusion}"
     );
     assert_eq!(

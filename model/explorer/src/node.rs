@@ -364,8 +364,12 @@ impl<N: Node> Nodes<N> {
     }
 
     /// Lets [`Explorer::check`](crate::Explorer::check) also save each violation as a test that repeats the path to it.
-    /// The test fails while the last step still panics, or still leads to the same views. It also fails if views have
-    /// other fields than before: explore again to renew it.
+    /// The test fails while the last step still panics, or still leads to the same views. It also fails if the first
+    /// view of any node has changed: explore again to renew it. The test cannot notice a new field in a later view. After
+    /// you add one, explore again, too.
+    ///
+    /// To use the test, copy its file from the directory of the results to `src/regression.rs`, add `#[cfg(test)] mod
+    /// regression;` to your crate, and run `cargo test`.
     ///
     /// The test needs neither this crate nor its traits, if your type has the methods of [`Node`] as its own: see
     /// [`own_methods`](crate::own_methods). Otherwise, `imports` must contain `use raftlab_explorer::Node;`.

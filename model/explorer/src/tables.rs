@@ -11,7 +11,7 @@ use crate::global::{Effect, GlobalOrigin};
 use crate::local::{Event, Origin};
 use crate::machine::Machine;
 
-/// An entry of a table: its number, and what the actors' code needs to create it again.
+/// A saved actor state, message or global state: its number, and the step that produced it. Restoring repeats that step.
 enum Creation {
     Local(u32, u128, Origin),
     Envelope(u32, u128, Origin),

@@ -62,7 +62,7 @@ impl<S: System> Explorer<'_, S> {
     /// Runs the exploration, prints the result, and writes it to files in `directory`.
     ///
     /// The directory then contains `junit.xml`, which shows the properties as tests, and for each violation a web page
-    /// that plays the shortest path to it. Files of earlier explorations are replaced.
+    /// that plays the shortest path to it. Earlier files about the same properties are replaced or removed.
     pub fn check(&self, directory: impl AsRef<Path>) -> Verdict {
         let directory = directory.as_ref();
         // Results of an earlier exploration must not remain if this one fails.

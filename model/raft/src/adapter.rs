@@ -194,10 +194,7 @@ impl ServerActor {
         let (what, size, _) =
             sizes.into_iter().find(|(_, size, limit)| self.judges_growth() && size > limit)?;
         let label = Label(raft.id(), event);
-        let why = format!(
-            "the {what} of {} grows to {size} and beyond, each time with an event like `{label}`",
-            raft.id()
-        );
+        let why = format!("the {what} of {} grows to {size} and beyond, last by `{label}`", raft.id());
         Some(StepViolation { property: property::NO_GROWTH, why })
     }
 

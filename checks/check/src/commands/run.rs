@@ -204,6 +204,7 @@ fn part(check: &Check, reports: &[CheckReport]) -> Part {
         verdict: worst(check, reports).to_string(),
         text: vec![format!("What could go wrong: {}.", check.why)],
         evidence: own().map(CheckReport::summary).collect(),
+        has_columns: true,
         links: links.collect(),
         ..Part::default()
     }

@@ -29,6 +29,15 @@ pub fn because(before: &Server, event: &Event, after: &Server, done: &StepOutput
             Event::Fault(fault) => of_fault(*fault).to_string(),
         });
     }
+    if let Event::Deliver { from, message } = event
+        && matches!(message.body, Body::AppendEntries { .. })
+        && matches!(before.raft.role(), Role::Candidate { .. } | Role::PreCandidate { .. })
+        && after.raft.leader() == Some(*from)
+        && is == was
+    {
+        reasons.insert(0, format!("{from} leads term {is} (§5.2)"));
+        reasons.dedup();
+    }
     reasons
 }
 

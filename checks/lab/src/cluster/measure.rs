@@ -67,7 +67,7 @@ pub fn nothing_read(failed: u64) -> Failure {
     Failure { exit: exit::UNREACHABLE, message }
 }
 
-/// Returns the error that a key could not be written before the window.
+/// Returns the error for a key that could not be written before the measurement began.
 pub fn not_filled(reason: &dyn fmt::Display) -> Failure {
     Failure {
         exit: exit::UNREACHABLE,

@@ -186,6 +186,10 @@ impl Facts {
         if !has_answers {
             return Some("metrics");
         }
+        // The counters of other systems say nothing until they are compared.
+        if self.system.is_foreign() && self.series.iter().all(|own| own.pairs().next().is_none()) {
+            return Some("metrics of a second moment");
+        }
         // A follower's metrics show that there is a leader, but not whether that leader is healthy.
         (self.leaderships.is_empty() && self.leaderless.is_empty()).then_some("the leader's metrics")
     }

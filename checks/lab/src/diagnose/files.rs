@@ -31,8 +31,10 @@ pub fn read(paths: &[std::path::PathBuf], input: &mut Input) -> Result<Vec<Log>,
         let text = String::from_utf8_lossy(&bytes);
         let (server, at_us) = origin(path);
         if text.trim().is_empty() && paths.len() > 1 {
-            // `curl` leaves an empty file if the server does not answer.
-            input.samples.push(Sample::silent(at_us, server));
+            // `curl` leaves an empty file if the server does not answer. An empty log says nothing.
+            if path.extension().is_none_or(|extension| extension != "log") {
+                input.samples.push(Sample::silent(at_us, server));
+            }
         } else if text.starts_with("{\"status\"") || text.contains("\"resultType\"") {
             prometheus::samples(&name.to_string(), &text, input)?;
             ranges += 1;

@@ -100,7 +100,9 @@ fn risks(facts: &Facts) -> Vec<String> {
     let has_metrics = facts.series.iter().any(|own| !own.samples.is_empty());
     let is_grave = |remark: &&Remark| match remark.kind {
         Kind::OtherCluster | Kind::Removed | Kind::QueueFull => true,
-        Kind::SlowFsync | Kind::NoQuorum | Kind::Panic => !has_metrics,
+        Kind::SlowFsync | Kind::BlamesDisk | Kind::LateHeartbeat | Kind::NoQuorum | Kind::Panic => {
+            !has_metrics
+        }
         _ => false,
     };
     risks.extend(

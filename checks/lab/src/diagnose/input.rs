@@ -9,7 +9,7 @@ use raftlab_check::failure::Failure;
 use raftlab_client::client::endpoints;
 
 use super::logs::{Kind, Remark};
-use super::systems::System;
+use super::systems::{self, System};
 use crate::run::files::{DELETED, EventLine, Second};
 use crate::run::metrics;
 use crate::run::read::{self, FileState};
@@ -62,7 +62,8 @@ impl Sources {
             let path = Path::new(word);
             if path.is_dir() {
                 let files = files_in(path)?;
-                let is_run = ["samples.jsonl", "metrics.prom"].iter().any(|name| path.join(name).exists());
+                let is_run = path.join("samples.jsonl").exists()
+                    || fs::read_to_string(path.join("metrics.prom")).is_ok_and(|page| !is_foreign(&page));
                 if (is_run || files.is_empty()) && words.len() == 1 {
                     return Ok(Sources { run: Some(path.to_path_buf()), ..sources });
                 }
@@ -77,6 +78,10 @@ impl Sources {
                      CA.pem {}/metrics > n1-$(date +%s).prom",
                     word.trim_end_matches('/').trim_end_matches("/metrics")
                 )));
+            } else if !word.contains(':') {
+                return Err(Failure::data(format!(
+                    "{word}: not a directory, a file or a server. A server needs its port, as in 10.0.0.1:2379"
+                )));
             } else {
                 let address = word.trim_end_matches('/').trim_end_matches("/metrics");
                 let found = endpoints(address).map_err(|error| {
@@ -87,6 +92,11 @@ impl Sources {
         }
         Ok(sources)
     }
+}
+
+/// Returns whether a page has the metrics of another system than raftlab.
+fn is_foreign(page: &str) -> bool {
+    !page.contains("raftlab_") && systems::sample(0, "", page).is_some()
 }
 
 /// Returns the files in a directory, ordered by name.

@@ -1,4 +1,5 @@
-//! Logs of other systems: the plain and JSON formats of etcd and hashicorp/raft, and each of them in an export of journald.
+//! Logs of other systems: the plain and JSON formats of etcd and hashicorp/raft, and each of them as `journalctl`
+//! prints it by default, with `-o json`, or with `-o export`.
 
 use jiff::Timestamp;
 use jiff::civil::DateTime;
@@ -127,7 +128,7 @@ impl Kind {
 
 /// Returns whether a file is a log: one of its first lines has a known format.
 pub fn is_log(text: &str) -> bool {
-    text.lines().take(20).any(|line| parse(line).is_some())
+    text.starts_with("__CURSOR=") || text.lines().take(20).any(|line| parse(line).is_some())
 }
 
 /// Reads a log. `server` is the server's name, unless the log contains the name of its host.
@@ -143,6 +144,9 @@ pub fn read(file: &str, server: &str, text: &str) -> Log {
     let mut log = Log { server: server.to_string(), system, ..Log::default() };
     let (mut term, mut last_us) = (0, 0);
     for (at, raw) in text.lines().enumerate() {
+        if let Some(host) = raw.strip_prefix("_HOSTNAME=") {
+            host.clone_into(&mut log.server);
+        }
         let Some(Line { at_us, host, text }) = parse(raw) else { continue };
         if let Some(host) = host.filter(|_| log.remarks.is_empty() && log.events.is_empty()) {
             log.server = host;
@@ -206,9 +210,9 @@ impl Log {
 
 /// Parses a line of any known format.
 fn parse(raw: &str) -> Option<Line> {
-    let raw = raw.trim();
+    let raw = raw.strip_prefix("MESSAGE=").unwrap_or(raw).trim();
     if !raw.starts_with('{') {
-        return plain(raw);
+        return of_journalctl(raw).or_else(|| plain(raw));
     }
     let json: Value = serde_json::from_str(raw).ok()?;
     let field = |name: &str| json.get(name).and_then(Value::as_str);
@@ -237,6 +241,13 @@ fn parse(raw: &str) -> Option<Line> {
         }
     }
     Some(Line { at_us, host: None, text })
+}
+
+/// Parses a line as `journalctl` prints it: `Jan 31 12:00:00 host etcd[12]: line`, where `line` has its own time.
+fn of_journalctl(raw: &str) -> Option<Line> {
+    let (start, line) = raw.split_once("]: ")?;
+    let host = start.rsplit(' ').nth(1)?;
+    Some(Line { host: Some(host.to_string()), ..parse(line)? })
 }
 
 /// Parses a plain line: `2026-01-31 12:00:00.123456 I | text`, `raft2026/01/31 12:00:00 INFO: text`, or

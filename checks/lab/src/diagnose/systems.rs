@@ -102,6 +102,7 @@ fn etcd(page: &Page<'_>) -> Option<Sample> {
         pending: own("proposals_pending").map(count),
         leader_changes: own("leader_changes_seen_total").map(count),
         slow_applies: own("slow_apply_total").map(count),
+        late_heartbeats: own("heartbeat_send_failures_total").map(count),
         fsyncs: fsyncs.map(count),
         fsync_sum_us: fsync_sum.map(|seconds| count(seconds * 1e6)),
         fsync_p50_us: fsync(0.5),

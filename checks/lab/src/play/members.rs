@@ -12,7 +12,8 @@ use raftlab_node::api::StatusDocument;
 use crate::cluster::backend::Request;
 use crate::cluster::faults::{LEADS_WITHIN, resolve};
 use crate::cluster::{Cluster, LOOKS_EVERY};
-use crate::scenario::{Member, Proposal};
+use crate::run::files::FaultLine;
+use crate::scenario::{Fault, Member, Proposal};
 
 /// Timeout of a change. A new server may have to receive a snapshot first.
 const CHANGES_WITHIN: Duration = Duration::from_secs(30);
@@ -117,7 +118,12 @@ async fn move_leader(cluster: &Cluster, server: NodeId) -> Result<(), Failure> {
         if leader.server == name { Next::Done } else { Next::Request(Proposal::MoveLeader(server)) }
     })
     .await?;
-    cluster.run.add_fault(moment, "member", Some(server), &format!("move-leader {server}"));
+    let line = FaultLine::new(moment, "member", Fault::Propose(Proposal::MoveLeader(server)));
+    cluster.run.add_fault_line(&FaultLine {
+        server: Some(name),
+        text: format!("move-leader {server}"),
+        ..line
+    });
     Ok(())
 }
 

@@ -44,13 +44,19 @@ pub fn results(run: &Run, findings: &Findings, validation: Option<&Validation>) 
     };
     let median = |row: &Row| latency(row.read_p50_us.mean);
     let rate = |row: &Row| whole(row.operations_per_second.mean);
+    let expects_truncation = expected(run).any(|(_, expect)| matches!(expect.what, Expected::Truncated(_)));
+    let (truncated, side_effect) = if expects_truncation { (truncated, None) } else { (None, truncated) };
+    let (steady, is_remedy) = steady(run).unzip();
     let all = [
         measured(run, "Median of reads", |clients| clients == 1, median),
         measured(run, "Reads per second of several clients", |clients| clients > 1, rate),
         failed(run),
+        halted(run),
         truncated,
         value(run, findings),
+        steady.clone().filter(|_| is_remedy == Some(true)),
         failover,
+        side_effect,
         installed,
         configuration,
     ];
@@ -60,7 +66,7 @@ pub fn results(run: &Run, findings: &Findings, validation: Option<&Validation>) 
     {
         results.push(format!("`{}`: {}", window.text, followed(run, findings, window.fault)));
     }
-    results.extend(steady(run));
+    results.extend(steady.filter(|_| is_remedy == Some(false)));
     results.extend(validation.and_then(applied));
     results.truncate(2);
     results
@@ -97,11 +103,26 @@ fn failed(run: &Run) -> Option<String> {
     })
 }
 
-/// Describes a value that the scenario expected on all servers. If the leader crashed after the write was confirmed, the
+/// Names a write that the scenario expected to get no answer because of a partition, and not because of a crash.
+fn halted(run: &Run) -> Option<String> {
+    let faults = || run.faults.iter().filter_map(|line| Some((FaultKind::of(line)?, &line.text)));
+    let (_, cut) = faults().next().filter(|_| faults().all(|(kind, _)| kind == FaultKind::Link))?;
+    expected(run).find_map(|(_, expect)| {
+        let Expected::Outcome { name, outcome: ExpectedOutcome::Unknown } = &expect.what else { return None };
+        let (_, request) = run.requests.iter().find(|(own, _)| own == name)?;
+        let Action::Put(value) = &request.action else { return None };
+        Some(format!("After `{cut}`, the minority cannot commit {} = {value}", request.key))
+    })
+}
+
+/// Describes a value that the scenario expected on all servers, or in a read. If the leader crashed after the write was confirmed, the
 /// value has survived that.
 fn value(run: &Run, findings: &Findings) -> Option<String> {
     let values = expected(run).filter_map(|(_, expect)| match &expect.what {
         Expected::Value { key, value: Some(value), at: None } => Some((key, value)),
+        Expected::Outcome { name, outcome: ExpectedOutcome::Read(Some(value)) } => {
+            Some((&run.requests.iter().find(|(own, _)| own == name)?.1.key, value))
+        }
         _ => None,
     });
     let (key, value) = values.last()?;
@@ -115,14 +136,17 @@ fn value(run: &Run, findings: &Findings) -> Option<String> {
     Some(format!("{key} = {value} {result}"))
 }
 
-/// Describes the longest time for which the scenario expected one leader, and the change before it.
-fn steady(run: &Run) -> Option<String> {
+/// Describes the longest time for which the scenario expected one leader, and the change before it. Also returns whether
+/// that change is a remedy: it is the last one, and does not simply heal the cluster.
+fn steady(run: &Run) -> Option<(String, bool)> {
     let steady = expected(run).filter(|(_, expect)| expect.what == Expected::SameLeader);
     let (at, Expect { within, .. }) = steady.max_by_key(|(_, expect)| expect.within)?;
     let change = run.steps[..at].iter().rfind(|step| matches!(step, Command::Fault(_) | Command::Member(_)));
     // Leave out a kill: a stable new leader after a crash is not worth a headline.
     let change = change.filter(|step| !matches!(step, Command::Fault(Fault::Kill(_))))?;
-    Some(format!("One leader for {} s after `{change}`", within.as_secs_f64()))
+    let is_change = |step: &Command| matches!(step, Command::Fault(fault) if *fault != Fault::Heal);
+    let is_remedy = is_change(change) && !run.steps[at..].iter().any(is_change);
+    Some((format!("One leader for {} s after `{change}`", within.as_secs_f64()), is_remedy))
 }
 
 /// Describes how many servers have applied the same entries.

@@ -12,7 +12,7 @@ use raftlab_check::verdict::Verdict;
 use raftlab_units::format::float;
 
 use super::followed::{followed, results};
-use super::{Judged, Sources, captured, rerun};
+use super::{Judged, Sources, Validation, captured, rerun};
 use crate::run::fault_windows::{FaultKind, FaultWindow, cut_links};
 use crate::run::files::FaultLine;
 use crate::run::read::sort_names;
@@ -52,14 +52,10 @@ pub fn stream(sources: &Sources) -> Stream {
     for event in &mut events {
         event.at = since(event.at);
     }
-    let mut notes = Vec::new();
-    if replayed.is_some_and(|events| events.is_brief) {
-        notes.push("Heartbeats and most of the clients' writes are left out.".to_string());
-    }
-    if let Some(system) = run.document.as_ref().and_then(|document| document.system.as_ref()) {
-        notes.push(format!(
-            "The servers are {system}. The entries come from their disks, and the times from their logs."
-        ));
+    if is_replay_incomplete(sources) {
+        // Faults and requests continue after the replay has ended, but the servers would stay in their old states.
+        let replayed_us = events.iter().rfind(|event| !event.after.is_empty()).map_or(0, |event| event.at);
+        events.retain(|event| event.at <= replayed_us);
     }
     // A server that was proposed, but never started, is not part of the story.
     let has_run = |server: &String| events.iter().any(|event| event.after.contains_key(server));
@@ -89,7 +85,7 @@ pub fn stream(sources: &Sources) -> Stream {
         events,
         faults: sources.findings.fault_windows.iter().map(|window| fault(sources, window)).collect(),
         curves: curves(sources),
-        notes,
+        notes: notes(sources),
         details: details(sources),
     };
     set_status(&mut stream);
@@ -103,6 +99,27 @@ pub fn stream(sources: &Sources) -> Stream {
         thin(curve);
     }
     stream
+}
+
+fn is_replay_incomplete(sources: &Sources) -> bool {
+    matches!(sources.judgements.validation, Some(Validation { verdict: Verdict::Error, .. }))
+}
+
+/// Returns remarks on what the story leaves out, and on where it comes from.
+fn notes(sources: &Sources) -> Vec<String> {
+    let mut notes = Vec::new();
+    if sources.judgements.validation.as_ref().is_some_and(|own| own.events.is_brief) {
+        notes.push("Heartbeats and most of the clients' writes are left out.".to_string());
+    }
+    if let Some(system) = sources.run.document.as_ref().and_then(|document| document.system.as_ref()) {
+        notes.push(format!(
+            "The servers are {system}. The entries come from their disks, and the times from their logs."
+        ));
+    }
+    if is_replay_incomplete(sources) {
+        notes.push("The journals could not be replayed to their end, so the story ends early.".to_string());
+    }
+    notes
 }
 
 /// Keeps the most important events, and the last one. Each one also shows the changes of the events that were removed

@@ -83,6 +83,8 @@ sample! {
     slow_fsyncs: u64,
     /// Number of requests since its start that took the server over 100 ms. Known for etcd only.
     slow_applies: u64,
+    /// Number of heartbeats since its start that the server sent too late. Known for etcd only.
+    late_heartbeats: u64,
     /// ID of the member, as etcd's logs and metrics write it.
     member_id: String,
     /// Number of `RequestVote` messages that the server has sent.

@@ -335,18 +335,28 @@ function drawMoment(moment, event) {
 
 // Returns links from the reasons of an event to the rules behind them.
 function explain(event) {
-  const sections = new Set((event?.because || []).join(" ").match(/(§|D )\d[\d.]*/g));
+  const because = (event?.because || []).join(" ");
+  const sections = new Set(because.match(/(§|D )\d[\d.]*/g));
+  const first = Object.keys(RULES).filter((name) => RULES[name].test(because));
   const known = [...sections].filter((section) => catalogue.rules.some((rule) => rule.section.includes(section)));
   // The Explorer listens on the server's own machine only.
   const isNear = ["localhost", "127.0.0.1", "[::1]"].includes(location.hostname);
   const others = (run || world?.path) && isNear && tool("What else can happen next?", openExplorer);
-  return [html("div", { class: "reasons" }, others, known.map((section) => tool(`Rules: ${TOPICS[section] || plainText(section)}`, () => openRules(section))))];
+  return [html("div", { class: "reasons" }, others, known.map((section) => tool(`Rules: ${TOPICS[section] || plainText(section)}`, () => openRules(section, first))))];
 }
 
 // Sections of the paper and the dissertation that reasons name.
 const TOPICS = {
   "§5.1": "terms", "§5.2": "elections", "§5.3": "replication", "§5.4.1": "up-to-date logs", "§5.4.2": "commits", "§7": "snapshots", "§8": "clients",
   "D 4.1": "membership", "D 4.2.3": "disruption", "D 6.2": "lost majority", "D 9.6": "pre-vote",
+};
+
+// Rules that decide a step, each with words of its reason.
+const RULES = {
+  "truncate-only-on-conflict": /conflicts with/, "prev-entry-matches": /did not append|match up to|lacks the entry/, "commit-within-match": /has committed index/,
+  "majority-commits": /disks with index/, "commit-own-term": /counting replicas|not from its own term/, "ack-after-sync": /acknowledges entries once/,
+  "one-vote-per-term": /no other vote|voted for/, "up-to-date-log": /candidate's/, "majority-elects": /votes of a majority|needs \d votes/,
+  "step-down-on-higher-term": /newer than its own/, "leader-hears-majority": /itself included/, "pre-vote-out-of-contact": /refuses the pre-vote|hears from no leader/,
 };
 
 const RESULTS = {
@@ -372,7 +382,8 @@ const allRules = () => [
 const ruleNamed = (name) => allRules().find((rule) => rule.name === name);
 const isSearchable = (name) => catalogue.counterexamples.some((one) => one.name === name);
 
-function openRules(query = "") {
+// Lists the rules that have all words of `query`. Those named in `first` are at the top.
+function openRules(query = "", first = []) {
   const [dialog, input, list] = [find("#rules"), find("#rules input"), find("#rules ul")];
   const item = ({ name, section, statement, consequence, code, is_simulated: isSimulated }) => html("li", {},
     html("p", {}, html("b", {}, statement), ` ${plainText(section)}`), html("p", {}, `Without it: ${consequence}`),
@@ -385,6 +396,7 @@ function openRules(query = "") {
   const draw = () => {
     const words = input.value.toLowerCase().split(/\s+/);
     const found = allRules().filter(({ code, ...rule }) => words.every((word) => Object.values(rule).join(" ").toLowerCase().includes(word)));
+    found.sort((a, b) => first.includes(b.name) - first.includes(a.name));
     list.replaceChildren(...(found.length ? found.map(item) : [html("li", {}, "No rule has these words.")]));
   };
   input.oninput = draw;

@@ -4,13 +4,14 @@
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::iter::once;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 use raftlab_check::cli::Common;
 use raftlab_check::console::Console;
 use raftlab_check::failure::Failure;
-use raftlab_check::overview::{self, Evidence, Part};
+use raftlab_check::overview::{self, Evidence, Part, Row};
 use raftlab_check::verdict::exit;
 
 use super::cli::{On, RunArgs};
@@ -35,6 +36,8 @@ pub struct AssignmentArgs {
 /// A behaviour that the assignment demonstrates.
 struct Behaviour {
     title: &'static str,
+    /// Name of the property or rule behind it.
+    property: &'static str,
     /// Guarantee of Raft, with the section of the paper.
     guarantee: &'static str,
     /// Explanation of the evidence, for the reader of the page.
@@ -53,6 +56,7 @@ const DISK: &[&str] = &["✗ slow-disk", "leader ⇨", "⇨ leader", " done · "
 const BEHAVIOURS: &[Behaviour] = &[
     Behaviour {
         title: "All servers apply the same commands in the same order",
+        property: "Log Matching, State Machine Safety",
         guarantee: "Log Matching and State Machine Safety (§5.3): two servers never apply different commands at one index.",
         shows: "The digest covers every applied entry in order. It is the same on all servers.",
         scenario: "replication",
@@ -61,6 +65,7 @@ const BEHAVIOURS: &[Behaviour] = &[
     },
     Behaviour {
         title: "A term has one leader",
+        property: "Election Safety, quorum overlap",
         guarantee: "Election Safety (§5.2): a server votes once per term, and two majorities always share a server.",
         shows: "The leader crashes, and another server is elected in a new term.",
         scenario: "election",
@@ -69,6 +74,7 @@ const BEHAVIOURS: &[Behaviour] = &[
     },
     Behaviour {
         title: "Terms only grow",
+        property: "terms never decrease",
         guarantee: "A server never returns to an older term (§5.1). So a message from an old leader is always recognised.",
         shows: "Each line lists all terms of a server, in order.",
         scenario: "failover",
@@ -77,6 +83,7 @@ const BEHAVIOURS: &[Behaviour] = &[
     },
     Behaviour {
         title: "An uncommitted entry is truncated",
+        property: "Log Matching",
         guarantee: "Log Matching (§5.3): a follower deletes entries that conflict with the leader's log.",
         shows: "Only n1 had the entry when it crashed. Its client was told that the outcome is unknown, not that it succeeded.",
         scenario: "truncated",
@@ -85,14 +92,16 @@ const BEHAVIOURS: &[Behaviour] = &[
     },
     Behaviour {
         title: "A committed entry survives its leader",
+        property: "Leader Completeness",
         guarantee: "Leader Completeness (§5.4): only a server that has all committed entries can win an election.",
         shows: "The leader crashes after a majority has the entry. The client reads it from the next leader.",
         scenario: "survives",
-        section: "clients",
-        words: &[],
+        section: "what happened",
+        words: &["put x committed", "committed-write done", "✗ kill", "⇨ leader", "last-read", "the client"],
     },
     Behaviour {
         title: "A leader commits what a majority has stored",
+        property: "the current-term commit rule",
         guarantee: "The commit rule (§5.3, §5.4.2): commitIndex follows the matchIndex of a majority, and only for an entry of the current term.",
         shows: "Each line has the matchIndex of every server at the moment when commitIndex advanced.",
         scenario: "truncated",
@@ -101,6 +110,7 @@ const BEHAVIOURS: &[Behaviour] = &[
     },
     Behaviour {
         title: "The minority stops, and the majority continues",
+        property: "the CP trade-off",
         guarantee: "Raft chooses consistency over availability (CP): without a majority, nothing is committed.",
         shows: "The isolated leader cannot commit the write that it received. The other servers elect a leader and continue.",
         scenario: "minority",
@@ -117,6 +127,7 @@ const BEHAVIOURS: &[Behaviour] = &[
     },
     Behaviour {
         title: "The cluster grows from 3 to 5 voters",
+        property: "quorum overlap",
         guarantee: "Single-server changes (dissertation 4.1): majorities of consecutive configurations always overlap.",
         shows: "Each line has a configuration with its quorum. No two neighbours have disjoint majorities.",
         scenario: "membership",
@@ -125,6 +136,7 @@ const BEHAVIOURS: &[Behaviour] = &[
     },
     Behaviour {
         title: "A slow disk deposes the leader",
+        property: "the timing requirement",
         guarantee: "Availability needs timely heartbeats (§5.6): a leader that waits for its disk sends them too late.",
         shows: "The leader waits for each fsync, and clients wait with it: compare their median latencies (p50). With an fsync of 2.5 s, the others elect a new leader.",
         scenario: "slow-disk",
@@ -133,6 +145,7 @@ const BEHAVIOURS: &[Behaviour] = &[
     },
     Behaviour {
         title: "The remedy: write to disk in parallel",
+        property: "only synced copies count",
         guarantee: "A leader may send entries before its own disk has them (dissertation 10.2.1). It counts itself only afterwards.",
         shows: "With an fsync of 400 ms, clients notice nothing: their median latency stays the same. The leader steps down only when an fsync takes 2.5 s, longer than an election timeout.",
         scenario: "slow-disk-parallel",
@@ -141,6 +154,7 @@ const BEHAVIOURS: &[Behaviour] = &[
     },
     Behaviour {
         title: "A lagging follower gets a snapshot",
+        property: "State Machine Safety",
         guarantee: "A snapshot replaces the entries up to its last one (§7), and contains the configuration as of that entry.",
         shows: "n3 was down while the others compacted their logs and n4 joined. The leader sends it a snapshot.",
         scenario: "snapshot",
@@ -149,6 +163,7 @@ const BEHAVIOURS: &[Behaviour] = &[
     },
     Behaviour {
         title: "Without pre-vote, a returning server deposes the leader",
+        property: "the newer term wins",
         guarantee: "A server with a newer term forces the leader to step down (§5.1).",
         shows: "The isolated server started elections that it could not win, and returns with a higher term.",
         scenario: "rejoin-disruptive",
@@ -157,6 +172,7 @@ const BEHAVIOURS: &[Behaviour] = &[
     },
     Behaviour {
         title: "With pre-vote, it does not",
+        property: "pre-vote keeps the term",
         guarantee: "Pre-vote (dissertation 9.6): a server asks first whether it could win, and keeps its term.",
         shows: "The same server returns in its old term, and the leader stays.",
         scenario: "rejoin-quiet",
@@ -165,6 +181,7 @@ const BEHAVIOURS: &[Behaviour] = &[
     },
     Behaviour {
         title: "Reads have a price",
+        property: "linearizability",
         guarantee: "Linearizable reads need a log entry, a round of heartbeats (ReadIndex), or a lease (dissertation 6.4).",
         shows: "The latency of the same reads by a single client, measured for each of the three methods.",
         scenario: "reads",
@@ -174,6 +191,7 @@ const BEHAVIOURS: &[Behaviour] = &[
     },
     Behaviour {
         title: "A lease needs good clocks",
+        property: "bounded clock drift",
         guarantee: "A leader with a lease answers reads by itself. That is safe only if clocks run at nearly the same speed (dissertation 6.4.1).",
         shows: "The leader's clock is too slow. Its lease seems valid after another leader was elected, and a client reads an old value.",
         scenario: "lease",
@@ -270,7 +288,11 @@ fn draw(dir: &Path, on: &[On]) -> Result<String, Failure> {
         [On::Sim] => part(behaviour, dir),
         _ => compared(behaviour, dir, on),
     });
-    let parts = parts.collect::<Result<Vec<_>, _>>()?;
+    let rows = BEHAVIOURS.iter().map(|own| [own.title, own.property, own.scenario]);
+    let rows = once(["behaviour", "rests on", "scenario"]).chain(rows);
+    let table = rows.map(|cells| Row { cells: cells.map(String::from), differs: false }).collect();
+    let summary = Part { title: "At a glance".into(), table, ..Part::default() };
+    let parts = once(Ok(summary)).chain(parts).collect::<Result<Vec<_>, _>>()?;
     let runs: BTreeSet<_> = BEHAVIOURS.iter().map(|behaviour| behaviour.scenario).collect();
     let intro = [
         "Each part demonstrates a behaviour of Raft, names the guarantee behind it, and shows the evidence of a run. Open \

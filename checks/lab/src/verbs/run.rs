@@ -110,7 +110,7 @@ fn all(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Failure
             |Ended { exit, verdict, .. }| (exit, verdict),
         );
         let place = library::SCENARIOS.iter().position(|(known, _)| *known == name);
-        let part = Part::of_run(name, &title, &verdict);
+        let part = Part::of_run(name, &format!("`{name}` {title}"), &verdict);
         let result = part.text.concat();
         lock(&parts).insert(place, part);
         (Some(exit), if exit == exit::OK { result } else { verdict })

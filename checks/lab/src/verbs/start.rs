@@ -255,7 +255,8 @@ fn typed(options: &RunOptions) -> String {
 }
 
 fn where_it_is(cluster: &Cluster) -> String {
-    format!("run     {}", cluster.run.dir().display())
+    let marks = "» line of the scenario · ✔ as expected · ✗ fault · + other change";
+    format!("run     {}\nmarks   {marks}", cluster.run.dir().display())
 }
 
 fn first_steps(cluster: &Cluster) -> String {

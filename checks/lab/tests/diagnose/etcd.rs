@@ -189,6 +189,44 @@ fn a_pause_between_two_scrapes_shows_in_the_log() {
 }
 
 #[test]
+fn a_pause_between_two_scrapes_shows_in_late_heartbeats() {
+    for (late, expected) in [(2, "leader-paused at n1"), (0, "undecided")] {
+        let dir = fresh("pause-in-counter");
+        for (server, second) in [(1, 0), (2, 0), (1, 15), (2, 15)] {
+            let late = if (server, second) == (1, 15) { late } else { 0 };
+            let role = etcd(if (server == 1) == (second == 0) { 1 } else { 2 });
+            let page = format!("{role}etcd_server_heartbeat_send_failures_total {late}\n");
+            fs::write(dir.join(format!("n{server}-{}.prom", 1_700_000_000 + second)), page).unwrap();
+        }
+        let (_, text) = diagnose(&[&dir], "simple");
+        assert!(text.starts_with(expected), "{text}");
+    }
+}
+
+#[test]
+fn one_page_does_not_show_health() {
+    let dir = fresh("one-page");
+    fs::write(dir.join("metrics.prom"), etcd(1)).unwrap();
+    // A quiet server logs nothing.
+    fs::write(dir.join("n2.log"), "").unwrap();
+    let (exit, text) = diagnose(&[&dir], "simple");
+    assert_eq!(exit, Some(3), "{text}");
+    assert!(text.contains("no problem is visible, but metrics of a second moment"), "{text}");
+}
+
+#[test]
+fn logs_as_journalctl_prints_them() {
+    let line = "2026-01-31 12:00:00.1 E | rafthttp: request cluster ID mismatch (got a1 want b2)";
+    let short = format!("Jan 31 12:00:00 db7 etcd[12]: {line}\n");
+    for log in [short, format!("__CURSOR=s=1\n_HOSTNAME=db7\nMESSAGE={line}\n\n")] {
+        let file = fresh("journalctl").join("journal.txt");
+        fs::write(&file, log).unwrap();
+        let (_, text) = diagnose(&[&file], "table");
+        assert!(text.contains("DIAGNOSIS other-cluster") && text.contains("db7"), "{text}");
+    }
+}
+
+#[test]
 fn single_slow_fsyncs_among_many_are_not_a_slow_disk() {
     let text = scraped("outliers", |server, second| {
         let name = "etcd_disk_wal_fsync_duration_seconds";

@@ -66,7 +66,7 @@ pub(super) fn write<N: Node>(
         test.add(id, String::new(), &sent);
         nodes.push(node);
     }
-    let first = format!("{:?}", nodes[0].view());
+    let first: Vec<_> = nodes.iter().map(|node| format!("{:?}", node.view())).collect();
     for (left, action) in (0..violation.path.len()).rev().zip(&violation.path) {
         let (id, event) = match action {
             ActorModelAction::Deliver { src, dst, msg } => {
@@ -93,10 +93,13 @@ pub(super) fn write<N: Node>(
         // The test fails because the last step panics.
         (String::new(), "    None\n".to_string(), MESSAGE.to_string())
     } else {
-        let before = format!(
-            "    // If this fails, explore again to renew the test.\n    \
-             assert_eq!(format!(\"{{:?}}\", n1.view()), {first:?}, \"views have other fields than before\");\n"
-        );
+        let guard = |(id, view): (usize, &String)| {
+            format!(
+                "    assert_eq!(format!(\"{{:?}}\", n{id}.view()), {view:?}, \"views have other fields than before\");\n"
+            )
+        };
+        let guards: String = ids.clone().zip(&first).map(guard).collect();
+        let before = format!("    // If this fails, explore again to renew the test.\n{guards}");
         let line = |node: &N| format!("        {:?},\n", format!("{:?}", node.view()));
         let found = nodes.iter().map(line).collect::<Vec<_>>().concat();
         let after = format!(

@@ -16,6 +16,7 @@ fn execution() -> Option<[String; 2]> {
     n2.take_messages();
     // If this fails, explore again to renew the test.
     assert_eq!(format!("{:?}", n1.view()), "0", "views have other fields than before");
+    assert_eq!(format!("{:?}", n2.view()), "0", "views have other fields than before");
     n2.input(&true);
     let sent_2 = n2.take_messages();
     // 1

@@ -393,6 +393,7 @@ fn others(facts: &Facts, but: &str) -> String {
     let others = facts.disks.iter().filter(|disk| disk.server != but);
     let said: Vec<String> = others
         .map(|disk| match disk.p50_us {
+            0 if !disk.is_measured => format!("{} reports no fsyncs", disk.server),
             0 => format!("{} shows no slow fsync", disk.server),
             median => format!("{} has a median of {}", disk.server, duration(median)),
         })

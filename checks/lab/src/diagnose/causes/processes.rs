@@ -8,6 +8,7 @@ use super::super::leaders::Change;
 use super::super::logs::Kind;
 use super::super::series::{Silence, Then};
 use super::super::weight::{DECISIVE, STRONG, WEAK};
+use crate::run::clock::Span;
 
 /// Collects evidence for and against this cause: a leader crashed. It stopped answering, and then a new process
 /// answered, or none.
@@ -88,7 +89,7 @@ pub fn paused(facts: &Facts) -> Argument {
     argument
 }
 
-/// Adds evidence of a pause between two scrapes: the old leader logs a very late heartbeat, but no slow fsync.
+/// Adds evidence of a pause between two scrapes: the old leader logs or counts late heartbeats, but no slow fsync.
 fn paused_between_scrapes(facts: &Facts, change: &Change, argument: &mut Argument) {
     let (leader, window) = (&change.from.server, facts.before(change));
     let until_us = change.from.span.until_us.max(window.until_us) + facts.election_us;
@@ -105,7 +106,24 @@ fn paused_between_scrapes(facts: &Facts, change: &Change, argument: &mut Argumen
             DECISIVE,
             format!("{place}: a heartbeat of {leader} was {late} late, but none of its fsyncs was that slow"),
         );
+    } else if let Some(late) = late_heartbeats(facts, leader, window).filter(|_| !is_slow) {
+        argument.at(leader);
+        argument.pro(
+            DECISIVE,
+            format!("{leader} sent {late} heartbeats too late, but none of its fsyncs was slow"),
+        );
     }
+}
+
+/// Returns how many heartbeats a server with fast fsyncs sent too late, between two scrapes around `window`. Only scrapes
+/// that are far apart count: others would show a pause themselves.
+fn late_heartbeats(facts: &Facts, server: &str, window: Span) -> Option<u64> {
+    facts.series.iter().find(|own| own.server == server)?.pairs().find_map(|(before, after)| {
+        let span = Span { from_us: before.at_us, until_us: after.at_us };
+        let late = after.late_heartbeats?.checked_sub(before.late_heartbeats?)?;
+        let is_fast = after.slow_fsyncs == before.slow_fsyncs;
+        (late > 0 && is_fast && span.us() > 3 * facts.election_us && span.meets(window, 0)).then_some(late)
+    })
 }
 
 /// Collects evidence for and against this cause: a follower was paused. It did not answer, and later the same process

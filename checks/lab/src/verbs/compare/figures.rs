@@ -91,7 +91,12 @@ pub fn figures(report: &Document, verdict: &str, dir: &Path) -> Vec<Figure> {
     let has_load = clients.done + clients.failed + clients.unknown > 0;
     let load = |value: Amount| if has_load { value } else { Amount::Missing };
     let operations = |count: u64| load(Amount::Operations(count));
-    let leaderships: usize = servers.iter().map(|server| server.terms_led.len()).sum();
+    let text = std::fs::read_to_string(dir.join("events.jsonl")).unwrap_or_default();
+    let events: Vec<EventLine> = text.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
+    // Many scenarios begin by moving the leader to n1. Such a change is not a result.
+    let is_planned = |term: u64| events.iter().any(|line| line.is_transfer() && line.event.term == term);
+    let leaderships =
+        servers.iter().flat_map(|server| &server.terms_led).filter(|term| !is_planned(**term)).count();
     let led =
         leadership.first_at_seconds.map(|first| 100.0 * leadership.led_seconds / (report.seconds - first));
     let terms = report.figures.as_ref().map(|figures| {
@@ -102,10 +107,10 @@ pub fn figures(report: &Document, verdict: &str, dir: &Path) -> Vec<Figure> {
     let violated = verdict.split_once("expected violation found: ").map(|(_, properties)| properties);
     vec![
         figure("violated", "there are violations: {}", Amount::Fact(violated.unwrap_or("none").into())),
-        figure("entries truncated", "uncommitted entries are truncated ({})", truncated(dir)),
+        figure("entries truncated", "uncommitted entries are truncated ({})", truncated(&events)),
         figure(
-            "leader changes",
-            "the number of leader changes is {}",
+            "unplanned leader changes",
+            "the number of unplanned leader changes is {}",
             Amount::Few(leaderships.saturating_sub(1) as u64),
         ),
         figure(
@@ -127,10 +132,8 @@ pub fn figures(report: &Document, verdict: &str, dir: &Path) -> Vec<Figure> {
 }
 
 /// Describes how many uncommitted entries were truncated, and at which servers.
-fn truncated(dir: &Path) -> Amount {
-    let text = std::fs::read_to_string(dir.join("events.jsonl")).unwrap_or_default();
-    let events = text.lines().filter_map(|line| Some(serde_json::from_str::<EventLine>(line).ok()?.event));
-    let truncations = events.filter(|event| event.kind == "truncated");
+fn truncated(events: &[EventLine]) -> Amount {
+    let truncations = events.iter().map(|line| &line.event).filter(|event| event.kind == "truncated");
     let all: Vec<_> = truncations
         .filter_map(|event| Some(format!("{} at {}", event.text.split(' ').next()?, event.server)))
         .collect();

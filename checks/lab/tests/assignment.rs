@@ -17,7 +17,8 @@ fn changes_in_an_assignment_are_found() {
     let (exit, text) = lab(&written, &[]);
     assert!(exit == Some(65) && text.contains("already contains a run"), "{text}");
     let page = fs::read_to_string(written.join("index.html")).unwrap();
-    assert_eq!(page.matches("<section>").count(), page.matches("<pre").count(), "a part has no evidence");
+    assert!(page.contains("<td>A committed entry survives its leader</td><td>Leader Completeness</td>"));
+    assert_eq!(page.matches("<section>").count() - 1, page.matches("<pre").count(), "a part has no evidence");
     let outside = page.split("<pre").filter_map(|part| part.rsplit("</pre>").next());
     assert!(outside.flat_map(str::chars).all(|c| c != '`'), "code is marked with raw backquotes");
 

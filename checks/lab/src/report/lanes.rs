@@ -60,21 +60,22 @@ fn lanes(sources: &Sources) -> String {
     frame.finish()
 }
 
-/// Writes the number of each new term, if the previous number leaves room.
+/// Writes the number of each new term, if there is room before the next number. So a term that lasts is always named.
 fn terms(frame: &mut Frame, lane: &Timeline, top: f64) {
-    let (mut before, mut free) = (None, LEFT - 1.0);
-    for interval in &lane.intervals {
-        let State::Up { term, .. } = interval.state else { continue };
-        if before == Some(term) {
-            continue;
-        }
-        before = Some(term);
-        let (x, text) = (frame.x(interval.span.from_us), term.to_string());
-        let end = x + width(&text, 10.0) + 6.0;
-        if x >= free && end < RIGHT + 12.0 {
+    let starts = lane.intervals.iter().filter_map(|interval| match interval.state {
+        State::Up { term, .. } => Some((frame.x(interval.span.from_us), term)),
+        _ => None,
+    });
+    let mut starts: Vec<_> = starts.collect();
+    starts.dedup_by_key(|(_, term)| *term);
+    let mut limit = RIGHT + 12.0;
+    for (x, term) in starts.into_iter().rev() {
+        let text = term.to_string();
+        // Phones show these numbers larger.
+        if x + width(&text, 25.0) + 6.0 <= limit {
             frame.canvas.line((x, top + 3.0), (x, top + 14.0), "lv-tick");
             frame.canvas.text((x + 3.0, top + 10.0), Anchor::Start, "lv-term", &text);
-            free = end;
+            limit = x;
         }
     }
 }
@@ -134,7 +135,7 @@ fn bar(frame: &mut Frame, lane: &Timeline, interval: &RoleInterval, y: f64) {
         return;
     }
     // The role must be readable without colors: as words if there is room, otherwise as a letter.
-    let words = [format!("leader of {term}"), "leader".to_string(), "L".to_string()];
+    let words = [format!("leader of term {term}"), "leader".to_string(), "L".to_string()];
     let room = area.width - 8.0;
     if let Some(word) = words.iter().find(|word| width(word, 11.0) <= room) {
         frame.canvas.text((area.x + 5.0, y + 13.0), Anchor::Start, "lv-on-leader", word);

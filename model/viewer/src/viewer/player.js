@@ -54,7 +54,7 @@ export class Player {
       }
       return placed.map(({ event, moment, part }) => {
         const title = `${MARKS[event.mark]}, ${timeText(event.at, this.timeline.unit)}: ${event.label}`;
-        return html("span", { class: "rv-mark", style: `--part: ${part}`, title, onclick: () => this.seek(moment) }, icon(event.mark, 12));
+        return html("span", { class: "rv-mark", style: `--part: ${part}`, title, onclick: () => this.go(moment) }, icon(event.mark, 12));
       });
     };
     this.marks.replaceChildren(...row("violation", "deletion", "election", hasFewCommits && "commit"));

@@ -58,7 +58,7 @@ impl RoundTrip {
         self.smoothed
     }
 
-    /// Returns when the latest datagram was received, on the same clock as in [`receive`](RoundTrip::hear).
+    /// Returns when the latest datagram was received, on the same clock as in [`receive`](RoundTrip::receive).
     pub fn heard_at(&self) -> Option<u64> {
         self.heard.map(|(_, at)| at)
     }

@@ -68,15 +68,17 @@ fn terms(frame: &mut Frame, lane: &Timeline, top: f64) {
     });
     let mut starts: Vec<_> = starts.collect();
     starts.dedup_by_key(|(_, term)| *term);
-    let mut limit = RIGHT + 12.0;
+    let mut shown: Vec<(f64, String)> = Vec::new();
     for (x, term) in starts.into_iter().rev() {
-        let text = term.to_string();
+        let (text, limit) = (term.to_string(), shown.last().map_or(RIGHT + 12.0, |(next, _)| *next));
         // Phones show these numbers larger.
         if x + width(&text, 25.0) + 6.0 <= limit {
-            frame.canvas.line((x, top + 3.0), (x, top + 14.0), "lv-tick");
-            frame.canvas.text((x + 3.0, top + 10.0), Anchor::Start, "lv-term", &text);
-            limit = x;
+            shown.push((x, text));
         }
+    }
+    for (x, text) in shown.into_iter().rev() {
+        frame.canvas.line((x, top + 3.0), (x, top + 14.0), "lv-tick");
+        frame.canvas.text((x + 3.0, top + 10.0), Anchor::Start, "lv-term", &text);
     }
 }
 

@@ -111,8 +111,10 @@ impl Core {
     /// Writes the waiting batch, or hands it to the disk thread, and sends the messages and replies. The journal
     /// is written first: nothing may leave the server before the inputs that caused it are recorded.
     fn release(&mut self) -> Result<(), EndError> {
+        let mut has_written = false;
         loop {
             let batch = self.node.batch();
+            has_written |= batch.as_ref().is_some_and(|batch| !batch.writes().is_empty());
             if let Some(journal) = &mut self.journal {
                 journal.flush().map_err(EndError::Journal)?;
             }
@@ -127,9 +129,16 @@ impl Core {
             self.transport.send(&mut self.messages);
             // A finished write can release more messages, replies and writes.
             if !is_done {
-                return Ok(());
+                break;
             }
         }
+        // Preparing the next segment syncs, too. No reply should wait for that.
+        if let Disk::OwnThread(wal) = &mut self.disk
+            && has_written
+        {
+            wal.prepare()?;
+        }
+        Ok(())
     }
 
     fn now(&self) -> Time {
@@ -224,11 +233,7 @@ impl Core {
         let written = match &mut self.disk {
             // A batch without writes does not need the disk.
             _ if batch.writes().is_empty() => batch.write(|_| Ok::<(), WriteError>(()))?,
-            Disk::OwnThread(wal) => {
-                let written = disk_thread::write(wal, batch, &self.shared)?;
-                wal.prepare()?;
-                written
-            }
+            Disk::OwnThread(wal) => disk_thread::write(wal, batch, &self.shared)?,
             Disk::Thread(batches) => {
                 // The disk thread is gone only after an error, which it has reported.
                 let _ = batches.send(batch);

@@ -35,7 +35,7 @@ use crate::cluster::lock::lock;
 use crate::cluster::recording::JOURNALS;
 use crate::run::clock::Moment;
 use crate::run::metrics::{self, Labels};
-use crate::scenario::{Injection, Proposal};
+use crate::scenario::{Expected, Injection, Proposal};
 
 /// Time in which a server notices that the others have stopped.
 const NOTICES_WITHIN: Duration = Duration::from_millis(300);
@@ -159,6 +159,13 @@ impl System for Etcd {
 
     fn version(&self) -> Option<String> {
         Some(self.version.clone())
+    }
+
+    fn explain(processes: &Processes<Etcd>, expected: &Expected) -> Option<String> {
+        let are_all_slow =
+            processes.run.servers().into_iter().all(|name| processes.outside.is_disk_slow(name));
+        let why = "the leader can stay: the election timer of an etcd follower stands still while it waits for its own disk";
+        (matches!(expected, Expected::LeaderChanges(_)) && are_all_slow).then(|| why.into())
     }
 
     fn add(processes: &Arc<Processes<Etcd>>, name: NodeId) -> Result<(), Failure> {

@@ -3,7 +3,7 @@
 mod why;
 
 use raftlab_core::{Index, NodeId, Raft, Role, Standing, Timer};
-use raftlab_model::{Action, Event, RaftModel, Sent, Server, StepOutput, World, at, label};
+use raftlab_model::{Action, Event, RaftModel, Sent, Server, StepOutput, Tick, World, at, label};
 
 pub use self::why::why;
 
@@ -51,13 +51,20 @@ impl Story {
         Some(story)
     }
 
-    /// Describes the kind of step that is taken most often, and the latest among equals. `None` if no kind is repeated.
+    /// Describes the kind of step that is taken most often, and the latest among equals. Requests do not count, because the
+    /// bounds limit them. `None` if no kind is repeated.
     pub fn most_repeated(&self) -> Option<String> {
         let kind = |step: &Step| match &step.at {
             Some((_, Event::Deliver { message, .. })) => format!("the delivery of {}", message.body.name()),
             _ => format!("`{}`", step.label),
         };
-        let kinds: Vec<String> = self.steps.iter().map(kind).collect();
+        let is_request = |step: &Step| {
+            matches!(
+                step.at,
+                Some((_, Event::Tick(Tick::Propose | Tick::Resend(_) | Tick::Read(_) | Tick::Change(_))))
+            )
+        };
+        let kinds: Vec<String> = self.steps.iter().filter(|step| !is_request(step)).map(kind).collect();
         let count = |kind: &String| kinds.iter().filter(|other| *other == kind).count();
         kinds.iter().max_by_key(|kind| count(kind)).filter(|kind| count(kind) > 1).cloned()
     }

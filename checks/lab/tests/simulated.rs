@@ -61,6 +61,7 @@ fn every_scenario_meets_its_expectations() {
     assert!(logs.all(|log| !log.ends_with("commitIndex 0")), "the logs before the crash are old: {election}");
     let story = |name: &str| std::fs::read_to_string(dir.join(name).join("index.html")).unwrap();
     assert!(story("replication").contains(r#""value":"color=blue""#), "no log has the first write");
+    assert!(!story("lease").contains("x = old on all servers"), "a stale read is taken for the value");
     assert!(story("lease").contains(r#"was confirmed before","servers":["n1","n"#), "two servers disagree");
     let page = dir.join("index.html");
     assert_eq!(std::fs::read_to_string(&page).unwrap().matches(">VERIFIED</b>").count(), passed);

@@ -105,8 +105,10 @@ fn failed(run: &Run) -> Option<String> {
 
 /// Names a write that the scenario expected to get no answer because of a partition, and not because of a crash.
 fn halted(run: &Run) -> Option<String> {
-    let faults = || run.faults.iter().filter_map(|line| Some((FaultKind::of(line)?, &line.text)));
-    let (_, cut) = faults().next().filter(|_| faults().all(|(kind, _)| kind == FaultKind::Link))?;
+    let faults = || run.faults.iter().filter(|line| FaultKind::of(line).is_some());
+    let is_partition =
+        |line: &FaultLine| matches!(line.fault, Some(Fault::Partition { .. } | Fault::Isolate(_)));
+    let cut = &faults().next().filter(|_| faults().all(is_partition))?.text;
     expected(run).find_map(|(_, expect)| {
         let Expected::Outcome { name, outcome: ExpectedOutcome::Unknown } = &expect.what else { return None };
         let (_, request) = run.requests.iter().find(|(own, _)| own == name)?;
@@ -115,24 +117,25 @@ fn halted(run: &Run) -> Option<String> {
     })
 }
 
-/// Describes a value that the scenario expected on all servers, or in a read. If the leader crashed after the write was confirmed, the
-/// value has survived that.
+/// Describes a value that the scenario expected on all servers. If the leader crashed after the write was confirmed, the
+/// value has survived that. A single read can show only the survival.
 fn value(run: &Run, findings: &Findings) -> Option<String> {
     let values = expected(run).filter_map(|(_, expect)| match &expect.what {
-        Expected::Value { key, value: Some(value), at: None } => Some((key, value)),
+        Expected::Value { key, value: Some(value), at: None } => Some((key, value, true)),
         Expected::Outcome { name, outcome: ExpectedOutcome::Read(Some(value)) } => {
-            Some((&run.requests.iter().find(|(own, _)| own == name)?.1.key, value))
+            Some((&run.requests.iter().find(|(own, _)| own == name)?.1.key, value, false))
         }
         _ => None,
     });
-    let (key, value) = values.last()?;
+    let (key, value, is_everywhere) = values.last()?;
     let put = Action::Put(value.clone());
     let written = run.requests.iter().find(|(_, own)| own.key == *key && own.action == put);
     let confirmed_us = written.filter(|(_, own)| own.is_done()).and_then(|(_, own)| own.end_us)?;
     let crashes = findings.failovers.iter().filter_map(|own| run.faults.get(own.fault?));
     let mut crashes = crashes.filter(|fault| FaultKind::of(fault) == Some(FaultKind::Down));
     let crash = crashes.find(|fault| fault.at_us() > confirmed_us);
-    let result = crash.map_or("on all servers".to_string(), |crash| format!("survives `{}`", crash.text));
+    let survives = crash.map(|crash| format!("survives `{}`", crash.text));
+    let result = survives.or_else(|| is_everywhere.then(|| "on all servers".to_string()))?;
     Some(format!("{key} = {value} {result}"))
 }
 

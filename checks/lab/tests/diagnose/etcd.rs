@@ -190,12 +190,17 @@ fn a_pause_between_two_scrapes_shows_in_the_log() {
 
 #[test]
 fn a_pause_between_two_scrapes_shows_in_late_heartbeats() {
-    for (late, expected) in [(2, "leader-paused at n1"), (0, "undecided")] {
+    let name = "etcd_disk_wal_fsync_duration_seconds";
+    let fast = &*format!("{name}_bucket{{le=\"0.128\"}} 9\n{name}_count 9\n");
+    // Without data about the disk, a slow one could be the reason.
+    for (late, disk, expected) in
+        [(2, fast, "leader-paused at n1"), (0, fast, "undecided"), (2, "", "undecided")]
+    {
         let dir = fresh("pause-in-counter");
         for (server, second) in [(1, 0), (2, 0), (1, 15), (2, 15)] {
             let late = if (server, second) == (1, 15) { late } else { 0 };
             let role = etcd(if (server == 1) == (second == 0) { 1 } else { 2 });
-            let page = format!("{role}etcd_server_heartbeat_send_failures_total {late}\n");
+            let page = format!("{role}{disk}etcd_server_heartbeat_send_failures_total {late}\n");
             fs::write(dir.join(format!("n{server}-{}.prom", 1_700_000_000 + second)), page).unwrap();
         }
         let (_, text) = diagnose(&[&dir], "simple");

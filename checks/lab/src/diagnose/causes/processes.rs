@@ -121,7 +121,7 @@ fn late_heartbeats(facts: &Facts, server: &str, window: Span) -> Option<u64> {
     facts.series.iter().find(|own| own.server == server)?.pairs().find_map(|(before, after)| {
         let span = Span { from_us: before.at_us, until_us: after.at_us };
         let late = after.late_heartbeats?.checked_sub(before.late_heartbeats?)?;
-        let is_fast = after.slow_fsyncs == before.slow_fsyncs;
+        let is_fast = after.slow_fsyncs? == before.slow_fsyncs?;
         (late > 0 && is_fast && span.us() > 3 * facts.election_us && span.meets(window, 0)).then_some(late)
     })
 }

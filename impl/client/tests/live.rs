@@ -4,13 +4,13 @@ use std::process::Command;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use raftlab_node::api::Consistency;
 use raftlab_node::kv::Store;
 use serde_json::Value;
 
 use crate::support::{Cluster, free_tcp, free_udp, wait_for};
 use raftlab_client::client::{Client, Options};
-use raftlab_client::load::{ClusterTarget, Hooks, Kind, Operation, Outcome, Plan, run};
+use raftlab_client::load::{Limits, Mix, Plan, start};
+use raftlab_node::operation::{Action, Operation};
 
 fn ctl(cluster: &Cluster, arguments: &[&str]) -> (Option<i32>, String, String) {
     let endpoints: Vec<_> = cluster.http.iter().take(3).map(ToString::to_string).collect();
@@ -87,44 +87,35 @@ fn no_write_is_lost_when_the_leader_is_killed_under_load() {
     let leader = cluster.wait_for_leader();
     let history = Arc::new(Mutex::new(Vec::new()));
     let recorder = Arc::clone(&history);
-    let on_operation = move |operation: &Operation| recorder.lock().unwrap().push(operation.clone());
-    let hooks = Hooks { on_operation: Some(Arc::new(on_operation)), ..Hooks::default() };
-    let plan = Plan {
-        clients: 8,
-        duration: None,
-        operations: Some(3000),
-        warm_up: Duration::ZERO,
-        keys: 100,
-        reads: (1, 4),
-        ..Plan::default()
-    };
+    let record = move |operation: &Operation| recorder.lock().unwrap().push(operation.clone());
+    let mix = Mix::Puts { value_bytes: 256 };
+    let plan = Plan { clients: 0..8, keys: 100, key_prefix: "k", reads: (1, 4), mix, rate: None, seed: 0 };
+    let limits = Limits { operations: Some(375), ..Limits::default() };
     let addresses = cluster.http.clone();
     let loading = std::thread::spawn(move || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         let options = Options { timeout: Duration::from_secs(20), ..Options::default() };
-        runtime.block_on(run(&plan, &hooks, |_| ClusterTarget {
-            client: Client::new(&addresses, options.clone()).unwrap(),
-            consistency: Consistency::Linearizable,
-        }))
+        let connect = |_| Client::new(&addresses, options.clone());
+        runtime.block_on(async { start(&plan, limits, connect, record).unwrap().wait().await })
     });
     wait_for("a third of the operations", || (history.lock().unwrap().len() > 1000).then_some(()));
     cluster.kill(leader);
     let report = loading.join().unwrap();
     assert_eq!((report.done(), report.failed()), (3000, 0), "{report:?}");
     let history = history.lock().unwrap();
-    assert!(history.iter().all(|operation| operation.outcome == Outcome::Done));
+    assert!(history.iter().all(Operation::is_done));
     // For each key whose last write does not overlap with another one, the store has the value of that write.
     let mut checked = 0;
     for key in 0..100 {
         let key = format!("k{key:08}");
         let mut writes: Vec<_> = history
             .iter()
-            .filter(|operation| operation.key == key && matches!(operation.kind, Kind::Put(_)))
+            .filter(|operation| operation.key == key && operation.action != Action::Get)
             .collect();
         writes.sort_by_key(|write| write.end_us);
         let Some((last, before)) = writes.split_last() else { continue };
-        if before.iter().all(|write| write.end_us < last.start_us) {
-            let Kind::Put(value) = &last.kind else { unreachable!("the list contains only writes") };
+        if before.iter().all(|write| write.end_us < Some(last.start_us)) {
+            let Action::Put(value) = &last.action else { unreachable!("the list contains only writes") };
             let request = format!(r#"{{"op":"get","key":"{key}"}}"#);
             assert_eq!(cluster.request("/v1/kv", &request)["value"], Value::String(value.clone()));
             checked += 1;

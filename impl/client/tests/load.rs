@@ -1,15 +1,13 @@
 //! Tests of the load generator, against a store in memory and against stubs.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::Ordering;
+use std::convert::Infallible;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use raftlab_client::client::{Client, Options};
-use raftlab_client::load::{
-    Answer, ClusterTarget, Hooks, Kind, Operation, Outcome, Plan, Report, Target, run,
-};
-use raftlab_node::api::Consistency;
+use raftlab_client::client::{Client, Failure, Options, Reason};
+use raftlab_client::load::{Limits, Mix, Plan, Report, Running, Target, start};
+use raftlab_node::operation::{Action, Operation, Outcome};
 
 use crate::stub::Cluster;
 
@@ -19,73 +17,81 @@ struct InMemory {
     store: Arc<Mutex<BTreeMap<String, String>>>,
     /// Interval of failing writes. Every other failure has an unknown outcome.
     fails_every: Option<u64>,
+    /// True if no request is ever answered.
+    hangs: bool,
     writes: u64,
 }
 
 impl Target for InMemory {
-    async fn put(&mut self, key: &str, value: &str) -> Answer<()> {
+    async fn operate(&mut self, key: &str, action: &Action) -> Result<Outcome, Failure> {
         tokio::task::yield_now().await;
-        self.writes += 1;
-        match self.fails_every {
-            Some(every) if self.writes.is_multiple_of(2 * every) => return Answer::Unknown("silent".into()),
-            Some(every) if self.writes.is_multiple_of(every) => return Answer::NotDone("busy".into()),
-            _ => {}
+        if self.hangs {
+            std::future::pending::<()>().await;
         }
-        self.store.lock().unwrap().insert(key.to_string(), value.to_string());
-        Answer::Done(())
-    }
-
-    async fn get(&mut self, key: &str) -> Answer<Option<String>> {
-        tokio::task::yield_now().await;
-        Answer::Done(self.store.lock().unwrap().get(key).cloned())
+        let mut store = self.store.lock().unwrap();
+        let Action::Put(value) = action else { return Ok(Outcome::Read(store.get(key).cloned())) };
+        self.writes += 1;
+        let server = "127.0.0.1:1".parse().unwrap();
+        match self.fails_every {
+            Some(every) if self.writes.is_multiple_of(2 * every) => {
+                Err(Failure::Unknown(Reason::NoResponse { server, waited: Duration::ZERO }))
+            }
+            Some(every) if self.writes.is_multiple_of(every) => {
+                Err(Failure::NotDone(Reason::Unreachable { server, error: "refused".into() }))
+            }
+            _ => {
+                store.insert(key.to_string(), value.clone());
+                Ok(Outcome::Done)
+            }
+        }
     }
 }
 
+type History = Arc<Mutex<Vec<Operation>>>;
+
+/// 500 operations for each client.
+const LIMITS: Limits = Limits { warm_up: Duration::ZERO, duration: None, operations: Some(500) };
+
 fn plan() -> Plan {
-    Plan {
-        clients: 8,
-        duration: None,
-        operations: Some(4000),
-        warm_up: Duration::ZERO,
-        keys: 10,
-        value_bytes: 40,
-        reads: (3, 7),
-        seed: 0xf00,
-        ..Plan::default()
-    }
+    let mix = Mix::Puts { value_bytes: 40 };
+    Plan { clients: 0..8, keys: 10, key_prefix: "k", reads: (3, 7), mix, rate: None, seed: 0xf00 }
+}
+
+fn started(plan: &Plan, limits: Limits, target: &InMemory) -> (Running, History) {
+    let history = History::default();
+    let recorder = Arc::clone(&history);
+    let record = move |operation: &Operation| recorder.lock().unwrap().push(operation.clone());
+    let Ok(running) = start(plan, limits, |_| Ok::<_, Infallible>(target.clone()), record);
+    (running, history)
 }
 
 /// Runs a plan, and returns the report and the history.
-async fn recorded(plan: &Plan, target: &InMemory) -> (Report, Vec<Operation>) {
-    let history = Arc::new(Mutex::new(Vec::new()));
-    let recorder = Arc::clone(&history);
-    let on_operation = move |operation: &Operation| recorder.lock().unwrap().push(operation.clone());
-    let hooks = Hooks { on_operation: Some(Arc::new(on_operation)), ..Hooks::default() };
-    let report = run(plan, &hooks, |_| target.clone()).await;
+async fn recorded(plan: &Plan, limits: Limits, target: &InMemory) -> (Report, Vec<Operation>) {
+    let (mut running, history) = started(plan, limits, target);
+    let report = running.wait().await;
     let history = std::mem::take(&mut *history.lock().unwrap());
     (report, history)
 }
 
 #[tokio::test]
 async fn every_operation_is_counted_and_recorded_once() {
-    let (report, history) = recorded(&plan(), &InMemory::default()).await;
+    let (report, history) = recorded(&plan(), LIMITS, &InMemory::default()).await;
     assert_eq!((report.done(), report.failed(), history.len()), (4000, 0, 4000));
-    assert_eq!(report.by_second.iter().sum::<u64>(), 4000);
-    let reads = history.iter().filter(|operation| matches!(operation.kind, Kind::Get(_))).count() as u64;
-    assert_eq!((report.gets.count(), report.puts.count()), (reads, 4000 - reads));
+    let reads = history.iter().filter(|operation| operation.action == Action::Get).count() as u64;
+    assert_eq!((report.reads.count(), report.writes.count()), (reads, 4000 - reads));
     assert!((1000..1400).contains(&reads), "{reads} of 4000 are not 30 %");
-    assert!(report.puts.per_second() > 0.0 && report.puts.percentile_ms(50.0) > 0.0);
-    assert!(report.puts.percentile_ms(50.0) <= report.puts.percentile_ms(99.9));
+    assert!(report.per_second() > 0.0 && report.writes.percentile_ms(50.0) > 0.0);
+    assert!(report.writes.percentile_ms(50.0) <= report.writes.percentile_ms(99.9));
 }
 
 #[tokio::test]
 async fn every_value_is_written_once_and_only_written_values_are_read() {
-    let (_, history) = recorded(&plan(), &InMemory::default()).await;
+    let (_, history) = recorded(&plan(), LIMITS, &InMemory::default()).await;
     let written: Vec<_> = history
         .iter()
-        .filter_map(|operation| match &operation.kind {
-            Kind::Put(value) => Some((&operation.key, value)),
-            Kind::Get(_) => None,
+        .filter_map(|operation| match &operation.action {
+            Action::Put(value) => Some((&operation.key, value)),
+            _ => None,
         })
         .collect();
     let values: BTreeSet<_> = written.iter().map(|(_, value)| *value).collect();
@@ -95,7 +101,7 @@ async fn every_value_is_written_once_and_only_written_values_are_read() {
     assert_eq!(keys, (0..10).map(|number| format!("k{number:08}")).collect());
     let mut seen = 0;
     for operation in &history {
-        if let Kind::Get(Some(value)) = &operation.kind {
+        if let Outcome::Read(Some(value)) = &operation.outcome {
             assert!(written.contains(&(&operation.key, value)));
             seen += 1;
         }
@@ -105,64 +111,82 @@ async fn every_value_is_written_once_and_only_written_values_are_read() {
 
 #[tokio::test]
 async fn each_client_runs_one_operation_at_a_time() {
-    let (_, history) = recorded(&plan(), &InMemory::default()).await;
+    let (_, history) = recorded(&plan(), LIMITS, &InMemory::default()).await;
     for client in 0..8 {
         let operations: Vec<_> = history.iter().filter(|operation| operation.client == client).collect();
-        assert!(operations.len() > 100, "client {client} did {}", operations.len());
-        assert!(operations.iter().all(|operation| operation.start_us <= operation.end_us));
-        assert!(operations.windows(2).all(|two| two[0].end_us <= two[1].start_us));
+        assert_eq!(operations.len(), 500);
+        assert!(operations.iter().all(|operation| Some(operation.start_us) <= operation.end_us));
+        assert!(operations.windows(2).all(|two| two[0].end_us <= Some(two[1].start_us)));
     }
-    let others_between = history.windows(2).filter(|two| two[1].start_us < two[0].end_us).count();
+    let others_between = history.windows(2).filter(|two| Some(two[1].start_us) < two[0].end_us).count();
     assert!(others_between > 100, "the clients do not overlap: {others_between}");
 }
 
 #[tokio::test]
 async fn the_same_seed_gives_the_same_operations() {
-    let one = Plan { clients: 1, operations: Some(100), ..plan() };
-    let operations = |history: Vec<Operation>| -> Vec<_> {
-        history.into_iter().map(|operation| (operation.key, operation.kind)).collect()
+    let operations = async |seed| -> Vec<_> {
+        let plan = Plan { clients: 0..1, seed, ..plan() };
+        let (_, history) = recorded(&plan, LIMITS, &InMemory::default()).await;
+        history.into_iter().map(|operation| (operation.key, operation.action.name())).collect()
     };
-    let (_, first) = recorded(&one, &InMemory::default()).await;
-    let (_, second) = recorded(&one, &InMemory::default()).await;
-    let (_, other) = recorded(&Plan { seed: 1, ..one }, &InMemory::default()).await;
-    let (first, second, other) = (operations(first), operations(second), operations(other));
-    assert_eq!(first, second);
-    assert_ne!(
-        first.iter().map(|(key, _)| key).collect::<Vec<_>>(),
-        other.iter().map(|(key, _)| key).collect::<Vec<_>>()
-    );
+    assert_eq!(operations(1).await, operations(1).await);
+    assert_ne!(operations(1).await, operations(2).await);
 }
 
 #[tokio::test]
 async fn errors_are_counted_by_type() {
     let target = InMemory { fails_every: Some(10), ..InMemory::default() };
-    let (report, history) = recorded(&Plan { reads: (0, 1), ..plan() }, &target).await;
-    let with = |outcome| history.iter().filter(|operation| operation.outcome == outcome).count() as u64;
-    assert_eq!(report.not_done, BTreeMap::from([("busy".to_string(), with(Outcome::NotDone))]));
-    assert_eq!(report.unknown, BTreeMap::from([("silent".to_string(), with(Outcome::Unknown))]));
-    assert_eq!(report.done(), with(Outcome::Done));
-    assert!(with(Outcome::NotDone) > 100 && with(Outcome::Unknown) > 100);
-    assert_eq!(report.puts.count(), report.done(), "errors are not among the latencies");
+    let (report, history) = recorded(&Plan { reads: (0, 1), ..plan() }, LIMITS, &target).await;
+    let with = |outcome| history.iter().filter(|operation| operation.outcome == outcome).count();
+    assert_eq!((with(Outcome::Done), with(Outcome::Failed), with(Outcome::Unknown)), (3600, 200, 200));
+    assert_eq!(report.errors, BTreeMap::from([("silent".into(), 200), ("unreachable".into(), 200)]));
+    assert_eq!(report.writes.count(), 3600, "errors are not among the latencies");
 }
 
 #[tokio::test]
 async fn the_warm_up_is_recorded_but_not_counted() {
-    let warm_up = Duration::from_secs(3600);
-    let (report, history) = recorded(&Plan { warm_up, ..plan() }, &InMemory::default()).await;
+    let limits = Limits { warm_up: Duration::from_secs(3600), ..LIMITS };
+    let (report, history) = recorded(&plan(), limits, &InMemory::default()).await;
     assert_eq!((report.done(), history.len()), (0, 4000));
 }
 
 #[tokio::test]
-async fn a_run_ends_after_its_duration_or_when_stopped() {
-    let timed = Plan { duration: Some(Duration::from_millis(50)), operations: None, ..plan() };
-    assert!(run(&timed, &Hooks::default(), |_| InMemory::default()).await.done() > 0);
-    let endless = Plan { duration: Some(Duration::from_secs(10)), operations: None, ..plan() };
-    let mut hooks = Hooks::default();
-    let stop = Arc::clone(&hooks.stop);
-    let stop_early = move |_: &Operation| stop.store(true, Ordering::Relaxed);
-    hooks.on_operation = Some(Arc::new(stop_early));
-    let report = run(&endless, &hooks, |_| InMemory::default()).await;
-    assert_eq!(report.done(), 8, "each client completes its operation");
+async fn a_load_ends_after_its_duration() {
+    let limits = Limits { duration: Some(Duration::from_millis(50)), ..Limits::default() };
+    let (report, _) = recorded(&plan(), limits, &InMemory::default()).await;
+    assert_eq!(report.failed(), 0);
+    // The first request of these clients would be due after hours.
+    let slow = Plan { clients: 0..10_000, rate: Some(1), ..plan() };
+    assert_eq!(recorded(&slow, limits, &InMemory::default()).await.1, []);
+}
+
+#[tokio::test]
+async fn after_a_stop_an_unanswered_write_is_unknown_and_an_unanswered_read_has_failed() {
+    let target = InMemory { hangs: true, ..InMemory::default() };
+    for (reads, outcome) in [((0, 1), Outcome::Unknown), ((1, 0), Outcome::Failed)] {
+        let (mut running, history) = started(&Plan { reads, ..plan() }, Limits::default(), &target);
+        // Let each client send its first request.
+        tokio::task::yield_now().await;
+        running.stop();
+        assert_eq!(running.wait().await.failed(), 8);
+        assert!(history.lock().unwrap().iter().all(|operation| operation.outcome == outcome));
+    }
+}
+
+#[test]
+fn a_worker_keeps_its_rate_and_sends_no_burst_after_a_slow_response() {
+    let plan = Plan { clients: 0..2, rate: Some(200), ..plan() };
+    let mut worker = plan.workers(0).next().unwrap();
+    let first = worker.due_at_us().unwrap();
+    let mut next_after = |begins, ends| {
+        worker.begin(first + begins);
+        assert_eq!(worker.due_at_us(), None);
+        worker.end(first + ends, Outcome::Failed, None);
+        worker.due_at_us().unwrap() - first
+    };
+    assert_eq!(next_after(900, 2000), 10_000, "a late timer does not lower the rate");
+    assert_eq!(next_after(10_000, 95_000), 95_000);
+    assert_eq!(next_after(95_000, 96_000), 105_000);
 }
 
 #[tokio::test]
@@ -170,12 +194,9 @@ async fn the_load_generator_drives_a_cluster() {
     let cluster = Cluster::start(3);
     cluster.state().leader = Some(1);
     let addresses = cluster.addresses();
-    let plan = Plan { operations: Some(200), clients: 4, ..plan() };
-    let connect = |_| ClusterTarget {
-        client: Client::new(&addresses, Options::default()).unwrap(),
-        consistency: Consistency::Linearizable,
-    };
-    let report = run(&plan, &Hooks::default(), connect).await;
+    let (plan, limits) = (Plan { clients: 0..4, ..plan() }, Limits { operations: Some(50), ..LIMITS });
+    let connect = |_| Client::new(&addresses, Options::default());
+    let report = start(&plan, limits, connect, |_| {}).unwrap().wait().await;
     assert_eq!((report.done(), report.failed()), (200, 0));
-    assert_eq!(cluster.state().revision, report.puts.count());
+    assert_eq!(cluster.state().revision, report.writes.count());
 }

@@ -133,7 +133,7 @@ impl Journal {
     ///
     /// Returns the operating system's error.
     pub fn create(dir: &Path, identity: Identity) -> io::Result<(Journal, Recorder)> {
-        Journal::create_with_clock(dir, identity, monotonic_micros)
+        Journal::create_with_clock(dir, identity, crate::clock::monotonic_micros)
     }
 
     /// Creates a journal with another source of real time, in microseconds. The time must never decrease, and it must
@@ -296,11 +296,4 @@ fn next_incarnation(dir: &Path, server: NodeId) -> io::Result<u64> {
         last = of.filter(|of| of.0 == server).map_or(last, |of| last.max(of.1));
     }
     Ok(last + 1)
-}
-
-/// Returns the time of the machine's monotonic clock, in microseconds.
-fn monotonic_micros() -> u64 {
-    let now = rustix::time::clock_gettime(rustix::time::ClockId::Monotonic);
-    let micros = i128::from(now.tv_sec) * 1_000_000 + i128::from(now.tv_nsec) / 1000;
-    u64::try_from(micros).unwrap_or(0)
 }

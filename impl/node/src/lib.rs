@@ -33,7 +33,7 @@
 //! | [`metrics`] | all of these as one JSON document, and as a Prometheus page |
 //! | [`api`] | request and response bodies of the HTTP API |
 //! | [`chaos`] | fault injection |
-//! | [`retry`] | retries of a client |
+//! | [`operation`], [`retry`] | operations of a client, and its retries |
 //!
 //! # Invariants
 //!
@@ -53,6 +53,7 @@ pub mod journal;
 pub mod kv;
 pub mod metrics;
 pub mod node;
+pub mod operation;
 pub mod peers;
 pub mod replica;
 pub mod retry;

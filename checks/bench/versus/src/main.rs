@@ -14,9 +14,10 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use clap::{Parser, ValueEnum};
-use raftlab_client::client::{Client, Options};
-use raftlab_client::load::{self, Answer, ClusterTarget, Hooks, Plan, Target};
-use raftlab_node::api::Consistency;
+use raftlab_client::client::{Client, EndpointError, Failure, Options, Reason};
+use raftlab_client::load::{self, Limits, Mix, Plan, Target};
+use raftlab_node::api::Code;
+use raftlab_node::operation::{Action, Outcome};
 use serde_json::json;
 
 use self::etcd::Etcd;
@@ -72,18 +73,27 @@ enum System {
     Etcd,
 }
 
-impl Target for Etcd {
-    async fn put(&mut self, key: &str, value: &str) -> Answer<()> {
-        Etcd::put(self, key, value)
-            .await
-            .map_or_else(|status| Answer::Unknown(status.to_string().into()), Answer::Done)
-    }
+/// A connection to the etcd server at this address.
+struct Connection(Etcd, SocketAddr);
 
-    async fn get(&mut self, key: &str) -> Answer<Option<String>> {
-        match Etcd::get(self, key).await {
-            // The benchmark does not need the value itself.
-            Ok(exists) => Answer::Done(exists.then(String::new)),
-            Err(status) => Answer::NotDone(status.to_string().into()),
+impl Target for Connection {
+    async fn operate(&mut self, key: &str, action: &Action) -> Result<Outcome, Failure> {
+        let Connection(etcd, server) = self;
+        let reason = |status: tonic::Status| {
+            let error = status.to_string();
+            Reason::ErrorResponse { server: *server, code: Code::Unknown, error, leader: None }
+        };
+        match action {
+            Action::Put(value) => {
+                etcd.put(key, value).await.map_err(reason).map_err(Failure::Unknown)?;
+                Ok(Outcome::Done)
+            }
+            Action::Get => {
+                let exists = etcd.get(key).await.map_err(reason).map_err(Failure::NotDone)?;
+                // The benchmark does not need the value itself.
+                Ok(Outcome::Read(exists.then(String::new)))
+            }
+            Action::Cas { .. } | Action::Delete => unreachable!("the benchmark only puts and gets"),
         }
     }
 }
@@ -91,7 +101,7 @@ impl Target for Etcd {
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     match Command::parse() {
-        Command::Drive(flags) => drive(&flags).await,
+        Command::Drive(flags) => drive(&flags).await?,
         Command::Disk { dir } => println!("{}", fsync_latency(&dir)?),
         Command::Table => {
             let mut lines = String::new();
@@ -122,45 +132,45 @@ fn fsync_latency(dir: &Path) -> std::io::Result<String> {
     Ok(format!("sync of 512 bytes: p50 {} us, p99 {} us", micros[500], micros[990]))
 }
 
-async fn drive(flags: &Flags) {
+async fn drive(flags: &Flags) -> Result<(), Box<dyn std::error::Error>> {
     let plan = Plan {
-        clients: flags.clients,
-        duration: Some(Duration::from_secs(flags.seconds)),
-        warm_up: Duration::from_secs(1),
+        clients: 0..flags.clients as u64,
         keys: flags.keys,
-        value_bytes: flags.value_bytes,
+        key_prefix: "k",
         reads: (flags.read_percent, 100_u32.saturating_sub(flags.read_percent)),
+        mix: Mix::Puts { value_bytes: flags.value_bytes },
+        rate: None,
         seed: flags.seed,
-        ..Plan::default()
     };
-    let report = match flags.system {
-        System::Raftlab => load::run(&plan, &Hooks::default(), |at| raftlab(flags, at)).await,
+    let duration = Some(Duration::from_secs(flags.seconds));
+    let limits = Limits { warm_up: Duration::from_secs(1), duration, operations: None };
+    let mut running = match flags.system {
+        System::Raftlab => load::start(&plan, limits, |id| raftlab(flags, id), |_| {})?,
         System::Etcd => {
-            let connections = flags.connections.unwrap_or(flags.clients).clamp(1, flags.clients);
+            let leader = *flags.endpoints.first().ok_or("--endpoints is missing")?;
             let mut channels = Vec::new();
-            for _ in 0..connections {
-                let leader = flags.endpoints.first().expect("an endpoint").to_string();
-                channels.push(Etcd::connect(&leader).await.expect("cannot connect to etcd"));
+            for _ in 0..flags.connections.unwrap_or(flags.clients).clamp(1, flags.clients) {
+                channels.push(Etcd::connect(&leader.to_string()).await?);
             }
-            load::run(&plan, &Hooks::default(), |at| channels[at % connections].clone()).await
+            let mut shared = channels.into_iter().cycle().map(|etcd| Connection(etcd, leader));
+            load::start(&plan, limits, |_| shared.next().ok_or("no connection"), |_| {})?
         }
     };
+    let report = running.wait().await;
     let (operation, latencies) =
-        if flags.read_percent == 0 { ("put", &report.puts) } else { ("get", &report.gets) };
-    let errors: u64 = report.not_done.values().chain(report.unknown.values()).sum();
+        if flags.read_percent == 0 { ("put", &report.writes) } else { ("get", &report.reads) };
     println!(
         "{}",
         json!({
             "system": format!("{:?}", flags.system).to_lowercase(), "operation": operation, "clients": flags.clients,
-            "per_second": latencies.per_second(), "p50_ms": latencies.percentile_ms(50.0), "p99_ms": latencies.percentile_ms(99.0),
-            "p999_ms": latencies.percentile_ms(99.9), "errors": errors, "error_kinds": [report.not_done, report.unknown],
+            "per_second": report.per_second(), "p50_ms": latencies.percentile_ms(50.0), "p99_ms": latencies.percentile_ms(99.0),
+            "p999_ms": latencies.percentile_ms(99.9), "errors": report.failed(), "error_kinds": report.errors,
         })
     );
+    Ok(())
 }
 
 /// Returns a raftlab client without a session: etcd's clients have none either, and no request is retried.
-fn raftlab(flags: &Flags, at: usize) -> ClusterTarget {
-    let options = Options { in_session: false, seed: flags.seed + at as u64, ..Options::default() };
-    let client = Client::new(&flags.endpoints, options).expect("endpoints");
-    ClusterTarget { client, consistency: Consistency::Linearizable }
+fn raftlab(flags: &Flags, id: u64) -> Result<Client, EndpointError> {
+    Client::new(&flags.endpoints, Options { in_session: false, seed: flags.seed + id, ..Options::default() })
 }

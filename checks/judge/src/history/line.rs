@@ -111,7 +111,7 @@ impl Line {
         };
         let (gave_up_us, reason) = (self.gave_up_us, self.reason);
         let operation = Operation { client, key, action, start_us, end_us, outcome, gave_up_us, reason };
-        operation.check().map(|()| operation)
+        super::check(&operation).map(|()| operation)
     }
 }
 

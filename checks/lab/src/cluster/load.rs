@@ -3,7 +3,6 @@
 //! Each client sends one request at a time, in a session. Every value is written only once and names its client, so a
 //! read shows which write it has seen. The history contains everything that was sent, whatever the outcome.
 
-pub mod chooser;
 mod history;
 
 use std::collections::BTreeMap;
@@ -14,6 +13,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use raftlab_check::failure::Failure;
+use raftlab_client::load::{Mix, Plan};
 use raftlab_node::syncs::percentile;
 use raftlab_units::format::duration;
 use tokio::sync::mpsc::UnboundedSender;
@@ -22,13 +22,11 @@ use self::history::HistoryFile;
 use super::backend::Request;
 use super::lock::lock;
 use crate::run::files::Second;
+use crate::scenario::Load;
 use raftlab_judge::history::{Action, Operation, Outcome};
 
 /// Time that a client keeps trying one request.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
-
-/// Timeout for responses that are still missing when the clients stop.
-pub const STOP_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The clients' history, and whether clients are working.
 #[derive(Debug)]
@@ -101,8 +99,13 @@ impl Workload {
         self.seed
     }
 
+    /// Returns the plan of a load whose clients get the next unused numbers.
+    pub fn plan(&self, load: &Load) -> Plan {
+        load.plan(self.number(load.clients.into()), self.seed)
+    }
+
     /// Reserves consecutive numbers for this many new clients. Returns the first number.
-    pub fn number(&self, clients: u64) -> u64 {
+    fn number(&self, clients: u64) -> u64 {
         self.clients.fetch_add(clients, Ordering::Relaxed)
     }
 
@@ -208,6 +211,15 @@ impl Workload {
             self.end_request(number, now_us, outcome, Some("the run ended before the response".into()));
         }
         self.history.finish()
+    }
+}
+
+impl Load {
+    /// Returns the plan for the load generator. The clients are numbered from `first`.
+    pub fn plan(&self, first: u64, seed: u64) -> Plan {
+        let Load { clients, reads, keys, rate, .. } = *self;
+        let clients = first..first + u64::from(clients);
+        Plan { clients, keys: keys.into(), key_prefix: "load/", reads, mix: Mix::All, rate, seed }
     }
 }
 

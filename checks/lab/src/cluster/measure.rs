@@ -10,13 +10,12 @@ use std::time::Duration;
 
 use raftlab_check::failure::Failure;
 use raftlab_check::verdict::exit;
-use raftlab_units::format::latency;
+use raftlab_client::load::{Mix, Plan, Report};
+use raftlab_units::format::{float, latency};
 
-use crate::run::measured::{Measured, Sample};
+use super::view::View;
+use crate::run::measured::{Costs, Measured, Sample};
 use crate::scenario::Measure;
-
-/// Prefix of the keys that measurements use.
-pub const PREFIX: &str = "measure/";
 
 /// Length of a value in bytes, as in `ctl check perf`.
 pub const VALUE_BYTES: usize = 256;
@@ -55,16 +54,41 @@ pub fn warm_up(measure: &Measure) -> Duration {
     measure.lasts / WARM_UP_PARTS
 }
 
-/// Returns a key by its number.
-pub fn key(number: u64) -> String {
-    format!("{PREFIX}{number:08}")
+/// Returns the plan of a window for the load generator.
+pub fn plan(measure: &Measure, seed: u64) -> Plan {
+    let Measure { clients, reads, keys, .. } = *measure;
+    let mix = Mix::Puts { value_bytes: VALUE_BYTES };
+    Plan {
+        clients: 0..clients.into(),
+        keys: keys.into(),
+        key_prefix: "measure/",
+        reads,
+        mix,
+        rate: None,
+        seed,
+    }
 }
 
-/// Returns the error that no read succeeded in a window.
-pub fn nothing_read(failed: u64) -> Failure {
-    let message =
-        format!("nothing was measured: no read succeeded in this window, and {failed} operations failed");
-    Failure { exit: exit::UNREACHABLE, message }
+/// Returns the sample of a window. `view` shows the servers after it.
+///
+/// # Errors
+///
+/// If no read succeeded.
+pub fn sample(report: &Report, view: &View, costs: Option<Costs>) -> Result<Sample, Failure> {
+    let failed = report.failed();
+    if report.reads.count() == 0 {
+        let message =
+            format!("nothing was measured: no read succeeded in this window, and {failed} operations failed");
+        return Err(Failure { exit: exit::UNREACHABLE, message });
+    }
+    Ok(Sample {
+        operations_per_second: report.per_second(),
+        read_p50_us: (report.reads.percentile_ms(50.0) * 1000.0).round(),
+        read_p99_us: (report.reads.percentile_ms(99.0) * 1000.0).round(),
+        fsync_p50_us: float(view.of_leader().map_or(0, |leader| leader.fsync_p50_us)),
+        costs,
+        failed,
+    })
 }
 
 /// Returns the error for a key that could not be written before the measurement began.

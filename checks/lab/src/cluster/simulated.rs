@@ -20,6 +20,7 @@ use std::time::Duration;
 
 use raftlab_check::failure::Failure;
 use raftlab_check::verdict::exit;
+use raftlab_client::load::STOP_TIMEOUT;
 use raftlab_core::{Change, NodeId, Span};
 use raftlab_node::api::StatusDocument;
 use raftlab_node::chaos::{Direction, DiskFault, LinkFault};
@@ -35,7 +36,6 @@ use self::clients::Crew;
 use self::journals::Journals;
 use self::workers::request;
 use super::backend::{Backend, Pending, Process, Request, ready};
-use super::load::STOP_TIMEOUT;
 use super::lock::lock;
 use super::recording::{JOURNALS, Recording, Settings};
 use crate::random::host_bugs::weaken;
@@ -353,7 +353,8 @@ impl Backend for Simulated {
         window: u64,
         missing: Range<u32>,
     ) -> Pending<'a, Result<Sample, Failure>> {
-        ready(self.fill(missing).and_then(|()| self.measure_window(measure, window)))
+        let plan = super::measure::plan(measure, self.run.workload.seed().wrapping_add(window));
+        ready(self.fill(&plan, missing).and_then(|()| self.measure_window(measure, &plan)))
     }
 
     fn sleep(&self, time: Duration) -> Pending<'_, ()> {

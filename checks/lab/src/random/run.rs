@@ -143,7 +143,8 @@ impl<'a> Run<'a> {
         let only = if plan.is_client_per_server { initial_voters.as_slice() } else { &[] };
         let mut workers = Workers::default();
         for load in &plan.loads {
-            workers.begin(&mut world, (0, plan.seed), load, only);
+            let first = workers.clients().count() as u64;
+            workers.add(&mut world, &load.plan(first, plan.seed), only);
         }
         Run {
             plan,

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use raftlab_node::clock::monotonic_micros;
 use raftlab_units::micros;
 use serde::{Deserialize, Serialize};
 
@@ -47,8 +48,9 @@ impl Moment {
     /// The clocks are read one after the other. If the thread is interrupted in between, they are read again: otherwise
     /// [`at`](Moment::at) would be wrong by that time.
     pub fn now() -> Moment {
-        let read = || Moment { at_us: at_us(), unix_us: unix_us() };
-        let is_uninterrupted = |moment: &Moment| at_us().saturating_sub(moment.at_us) <= TOGETHER_US;
+        let read = || Moment { at_us: monotonic_micros(), unix_us: unix_us() };
+        let is_uninterrupted =
+            |moment: &Moment| monotonic_micros().saturating_sub(moment.at_us) <= TOGETHER_US;
         let mut readings = iter::repeat_with(read).take(READINGS_MAX);
         readings.find(is_uninterrupted).unwrap_or_else(read)
     }
@@ -97,12 +99,6 @@ impl Clock {
 /// Converts microseconds to seconds.
 pub fn seconds(us: u64) -> f64 {
     Duration::from_micros(us).as_secs_f64()
-}
-
-fn at_us() -> u64 {
-    let now = rustix::time::clock_gettime(rustix::time::ClockId::Monotonic);
-    let micros = i128::from(now.tv_sec) * 1_000_000 + i128::from(now.tv_nsec) / 1000;
-    u64::try_from(micros).unwrap_or(0)
 }
 
 fn unix_us() -> u64 {

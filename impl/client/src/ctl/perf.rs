@@ -3,7 +3,6 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use raftlab_node::api::Consistency;
 use raftlab_units::format::latency;
 use serde::Serialize;
 
@@ -11,7 +10,7 @@ use super::args::{Common, OperationArg, PerfArgs};
 use super::failure::Failure;
 use super::output::Output;
 use crate::client::{self, Client, Options, Server, endpoints};
-use crate::load::{ClusterTarget, Hooks, Latencies, Plan, Report, run};
+use crate::load::{self, Limits, Mix, Plan, Report};
 
 /// Number of clients that write the keys before reads are measured.
 const FILLERS: u64 = 16;
@@ -49,7 +48,11 @@ pub async fn perf(args: &PerfArgs, common: &Common, output: &Output) -> Result<(
             // Each row has its own seed, so that no value is written twice.
             let row_seed = seed.wrapping_add(rows.len() as u64);
             let plan = plan(args, *operation, *clients, row_seed);
-            let report = measure(&plan, &servers, &options).await;
+            let limits = Limits { warm_up: args.warm_up, duration: Some(args.seconds), operations: None };
+            let connect = |id| {
+                Client::new(&servers, Options { seed: options.seed.wrapping_add(id), ..options.clone() })
+            };
+            let report = load::start(&plan, limits, connect, |_| {})?.wait().await;
             let name = match operation {
                 OperationArg::Put => "put".to_string(),
                 OperationArg::Get => format!("get-{reads}"),
@@ -64,26 +67,14 @@ pub async fn perf(args: &PerfArgs, common: &Common, output: &Output) -> Result<(
 
 fn plan(args: &PerfArgs, operation: OperationArg, clients: u16, seed: u64) -> Plan {
     Plan {
-        clients: usize::from(clients),
-        duration: Some(args.seconds),
-        operations: None,
-        warm_up: args.warm_up,
+        clients: 0..clients.into(),
         keys: args.keys,
-        value_bytes: args.value_bytes,
+        key_prefix: "k",
         reads: if operation == OperationArg::Get { (1, 0) } else { (0, 1) },
+        mix: Mix::Puts { value_bytes: args.value_bytes },
+        rate: None,
         seed,
-        ..Plan::default()
     }
-}
-
-async fn measure(plan: &Plan, servers: &[SocketAddr], options: &Options) -> Report {
-    // `endpoints` never returns an empty list, so there is always a server.
-    let connect = |id: usize| {
-        let options = Options { seed: options.seed.wrapping_add(id as u64), ..options.clone() };
-        let client = Client::new(servers, options).expect("the list of servers is not empty");
-        ClusterTarget { client, consistency: Consistency::Linearizable }
-    };
-    run(plan, &Hooks::default(), connect).await
 }
 
 /// Returns the read mode of the servers, from the first one that responds.
@@ -100,14 +91,14 @@ async fn read_mode(servers: &[SocketAddr], timeout: Duration) -> Result<String, 
 
 /// Writes a value to every key, so that every read finds one.
 async fn fill(args: &PerfArgs, servers: &[SocketAddr], options: &Options) -> Result<(), Failure> {
-    let (keys, value, prefix) = (args.keys, ".".repeat(args.value_bytes), Plan::default().key_prefix);
+    let (keys, value) = (args.keys, ".".repeat(args.value_bytes));
     let mut fillers = tokio::task::JoinSet::new();
     for first in 0..FILLERS.min(keys) {
         let mut client = Client::new(servers, options.clone())?;
-        let (value, prefix) = (value.clone(), prefix.clone());
+        let (value, plan) = (value.clone(), plan(args, OperationArg::Put, 1, 0));
         fillers.spawn(async move {
             for number in (first..keys).step_by(usize::try_from(FILLERS).unwrap_or(1)) {
-                client.put(&format!("{prefix}{number:08}"), &value).await?;
+                client.put(&plan.key(number), &value).await?;
             }
             Ok::<_, client::Failure>(())
         });
@@ -129,9 +120,8 @@ fn row(
     report: &Report,
     output: &Output,
 ) -> Result<Row, Failure> {
-    let latencies: &Latencies = if which == OperationArg::Get { &report.gets } else { &report.puts };
-    let kinds = report.not_done.iter().chain(&report.unknown);
-    let kinds: Vec<_> = kinds.map(|(kind, count)| format!("{kind} {count}")).collect();
+    let latencies = if which == OperationArg::Get { &report.reads } else { &report.writes };
+    let kinds: Vec<_> = report.errors.iter().map(|(kind, count)| format!("{kind} {count}")).collect();
     if !kinds.is_empty() {
         output.note(&format!("{operation} with {clients} clients, errors: {}", kinds.join(", ")));
     }
@@ -142,11 +132,11 @@ fn row(
     Ok(Row {
         operation,
         clients,
-        per_second: rounded(latencies.per_second(), 10.0),
+        per_second: rounded(report.per_second(), 10.0),
         p50_ms: latencies.percentile_ms(50.0),
         p99_ms: latencies.percentile_ms(99.0),
         p999_ms: latencies.percentile_ms(99.9),
-        max_ms: latencies.max_ms(),
+        max_ms: latencies.percentile_ms(100.0),
         failed: report.failed(),
     })
 }

@@ -1,55 +1,44 @@
 //! Interface to the system under test.
 
-use std::borrow::Cow;
-use std::future::Future;
-
 use raftlab_node::api::Consistency;
+use raftlab_node::operation::{Action, Outcome};
 
 use crate::client::{Client, Failure};
 
 /// One client of a key-value store, with its own connection. It handles one request at a time, and has its own
 /// timeout.
 pub trait Target: Send + 'static {
-    /// Writes a value.
-    fn put(&mut self, key: &str, value: &str) -> impl Future<Output = Answer<()>> + Send;
-
-    /// Reads a value.
-    fn get(&mut self, key: &str) -> impl Future<Output = Answer<Option<String>>> + Send;
+    /// Sends an operation, and waits for its outcome. A write is never repeated if it may have taken effect, unless the
+    /// system executes it only once. A read has no effect, so its error is always [`Failure::NotDone`].
+    fn operate(
+        &mut self,
+        key: &str,
+        action: &Action,
+    ) -> impl Future<Output = Result<Outcome, Failure>> + Send;
 }
 
-/// Outcome of a request. Errors have short names, by which they are counted.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Answer<T> {
-    /// The request took effect.
-    Done(T),
-    /// The request had no effect, and never will.
-    NotDone(Cow<'static, str>),
-    /// The outcome is unknown.
-    Unknown(Cow<'static, str>),
-}
-
-/// Adapter through which the load generator sends requests to a raftlab cluster.
-#[derive(Debug)]
-pub struct ClusterTarget {
-    /// Client that sends the requests.
-    pub client: Client,
-    /// Consistency of reads.
-    pub consistency: Consistency,
-}
-
-impl Target for ClusterTarget {
-    async fn put(&mut self, key: &str, value: &str) -> Answer<()> {
-        match self.client.put(key, value).await {
-            Ok(_) => Answer::Done(()),
-            Err(Failure::NotDone(reason)) => Answer::NotDone(reason.kind()),
-            Err(Failure::Unknown(reason)) => Answer::Unknown(reason.kind()),
-        }
+/// Returns the outcome of a request for a history, and why it failed or why its outcome is unknown.
+pub fn outcome(result: Result<Outcome, Failure>) -> (Outcome, Option<String>) {
+    match result {
+        Ok(outcome) => (outcome, None),
+        Err(Failure::NotDone(reason)) => (Outcome::Failed, Some(reason.to_string())),
+        Err(Failure::Unknown(reason)) => (Outcome::Unknown, Some(reason.to_string())),
     }
+}
 
-    async fn get(&mut self, key: &str) -> Answer<Option<String>> {
-        match self.client.get(key, self.consistency).await {
-            Ok(value) => Answer::Done(value.value),
-            Err(reason) => Answer::NotDone(reason.kind()),
+impl Target for Client {
+    async fn operate(&mut self, key: &str, action: &Action) -> Result<Outcome, Failure> {
+        match action {
+            Action::Get => {
+                let read = self.get(key, Consistency::Linearizable).await.map_err(Failure::NotDone)?;
+                Ok(Outcome::Read(read.value))
+            }
+            Action::Put(value) => self.put(key, value).await.map(|_| Outcome::Done),
+            Action::Delete => self.delete(key).await.map(|_| Outcome::Done),
+            Action::Cas { expected, value } => {
+                let cas = self.cas(key, expected.as_deref(), value.as_deref()).await?;
+                Ok(if cas.swapped { Outcome::Swapped } else { Outcome::Unequal(cas.value) })
+            }
         }
     }
 }

@@ -5,15 +5,13 @@ use std::time::Duration;
 
 use raftlab_check::failure::Failure;
 use raftlab_client::client::{Failure as RequestFailure, Options};
+use raftlab_client::load::{self, Limits, Running, Target};
 use raftlab_core::NodeId;
-use tokio::sync::watch;
-use tokio::task::JoinSet;
 
 use super::Processes;
-use super::system::{Answer, Operate, System};
+use super::system::{Answer, System};
 use crate::cluster::backend::Request;
-use crate::cluster::load::chooser::Chooser;
-use crate::cluster::load::{REQUEST_TIMEOUT, STOP_TIMEOUT, Tally};
+use crate::cluster::load::{REQUEST_TIMEOUT, Tally};
 use crate::cluster::lock::lock;
 use crate::scenario::Load;
 use raftlab_judge::history::{Action, Operation, Outcome};
@@ -23,15 +21,6 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(700);
 
 /// Timeout of a membership change.
 pub const CHANGE_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// One of the clients of a load.
-struct Worker<S: System> {
-    chooser: Chooser,
-    client: S::Client,
-    processes: Arc<Processes<S>>,
-    tally: Arc<Mutex<Tally>>,
-    stops: watch::Receiver<bool>,
-}
 
 /// Returns the options of clients.
 pub fn options(in_session: bool, seed: u64) -> Options {
@@ -70,7 +59,7 @@ pub fn submit<S: System>(processes: &Arc<Processes<S>>, name: &str, request: Req
     let processes = Arc::clone(processes);
     tokio::spawn(async move {
         let (outcome, reason) = match &request {
-            Request::Operation { key, action, .. } => client.operate(key, action).await,
+            Request::Operation { key, action, .. } => load::outcome(client.operate(key, action).await),
             Request::Change(proposal) => S::change(&processes, *proposal).await,
         };
         processes.run.workload.end_request(number, processes.run.now().at_us, outcome, reason);
@@ -80,49 +69,34 @@ pub fn submit<S: System>(processes: &Arc<Processes<S>>, name: &str, request: Req
 
 /// Starts the clients of a load.
 pub fn start<S: System>(processes: &Arc<Processes<S>>, load: &Load) -> Result<(), Failure> {
-    let workload = &processes.run.workload;
-    processes.stops_clients.send_replace(false);
-    let (first, tally) = (workload.number(u64::from(load.clients)), Arc::<Mutex<Tally>>::default());
-    let worker = |client: u64| {
-        let mut chooser = Chooser::new(first + client, workload.seed(), load.clone());
-        let client = S::client(&processes.endpoints(), options(true, chooser.draw()))?;
-        let (processes, tally) = (Arc::clone(processes), Arc::clone(&tally));
-        let stops = processes.stops_clients.subscribe();
-        Ok(Worker { chooser, client, processes, tally, stops })
+    let (run, tally) = (Arc::clone(&processes.run), Arc::<Mutex<Tally>>::default());
+    let plan = run.workload.plan(load);
+    let connect = |id| S::client(&processes.endpoints(), options(true, plan.seed.wrapping_add(id)));
+    let counted = Arc::clone(&tally);
+    let record = move |operation: &Operation| {
+        lock(&counted).count(operation);
+        run.workload.record(operation);
     };
-    let workers = (0..u64::from(load.clients)).map(worker).collect::<Result<Vec<_>, Failure>>()?;
-    tokio::spawn(supervise(Arc::clone(processes), workers, tally, load.lasts));
+    let running = load::start(&plan, Limits { duration: load.lasts, ..Limits::default() }, connect, record)?;
+    processes.stops_clients.send_replace(false);
+    tokio::spawn(supervise(Arc::clone(processes), running, tally));
     Ok(())
 }
 
-/// Runs clients until they stop, and records their counts once a second.
-async fn supervise<S: System>(
-    processes: Arc<Processes<S>>,
-    workers: Vec<Worker<S>>,
-    tally: Arc<Mutex<Tally>>,
-    lasts: Option<Duration>,
-) {
-    let mut clients: JoinSet<()> = workers.into_iter().map(Worker::work).collect();
+/// Records the counts of a load once a second until its clients have ended, and stops them on request.
+async fn supervise<S: System>(processes: Arc<Processes<S>>, mut running: Running, tally: Arc<Mutex<Tally>>) {
+    let (run, mut stops) = (&processes.run, processes.stops_clients.subscribe());
+    let second = || std::mem::take(&mut *lock(&tally)).second(run.now().at_us);
     let mut seconds = tokio::time::interval(Duration::from_secs(1));
     seconds.tick().await;
-    let end = async {
-        match lasts {
-            Some(lasts) => tokio::time::sleep(lasts).await,
-            None => std::future::pending().await,
-        }
-    };
-    tokio::pin!(end);
-    let run = &processes.run;
-    let second = || std::mem::take(&mut *lock(&tally)).second(run.now().at_us);
-    let mut has_ended = false;
     loop {
+        if *stops.borrow_and_update() {
+            running.stop();
+        }
         tokio::select! {
             _ = seconds.tick() => run.add_second(&second()),
-            () = &mut end, if !has_ended => {
-                has_ended = true;
-                processes.stops_clients.send_replace(true);
-            }
-            stopped = clients.join_next() => if stopped.is_none() { break },
+            _ = stops.changed() => {}
+            _ = running.wait() => break,
         }
     }
     let last = second();
@@ -132,62 +106,7 @@ async fn supervise<S: System>(
     run.workload.end_load();
 }
 
-impl<S: System> Worker<S> {
-    async fn work(mut self) {
-        let mut interval = self.interval();
-        loop {
-            if let Some(interval) = &mut interval {
-                tokio::select! {
-                    _ = interval.tick() => {}
-                    _ = self.stops.wait_for(|stops| *stops) => {}
-                }
-            }
-            if *self.stops.borrow() {
-                return;
-            }
-            let (key, action) = self.chooser.choose();
-            let start_us = self.processes.run.now().at_us;
-            let outcome = tokio::select! {
-                outcome = self.client.operate(&key, &action) => Some(outcome),
-                () = stop_timeout(&mut self.stops) => None,
-            };
-            let is_over = outcome.is_none();
-            self.record(key, action, start_us, outcome.unwrap_or((Outcome::Unknown, None)));
-            if is_over {
-                return;
-            }
-        }
-    }
-
-    /// Returns the times at which operations start, if the rate is limited.
-    fn interval(&mut self) -> Option<tokio::time::Interval> {
-        let (each, first) = self.chooser.pace()?;
-        let mut interval = tokio::time::interval_at(tokio::time::Instant::now() + first, each);
-        interval.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-        Some(interval)
-    }
-
-    fn record(&mut self, key: String, action: Action, start_us: u64, (outcome, reason): Answer) {
-        self.chooser.learn(&key, &action, &outcome);
-        let times = (start_us, self.processes.run.now().at_us);
-        let operation = Operation::new(self.chooser.id, key, action, times, outcome);
-        let operation = Operation { reason, ..operation };
-        lock(&self.tally).count(&operation);
-        self.processes.run.workload.record(&operation);
-    }
-}
-
 /// Returns the outcome of a write.
-pub fn written(written: &Result<(), RequestFailure>) -> Answer {
-    match written {
-        Ok(()) => (Outcome::Done, None),
-        Err(RequestFailure::NotDone(reason)) => (Outcome::Failed, Some(reason.to_string())),
-        Err(RequestFailure::Unknown(reason)) => (Outcome::Unknown, Some(reason.to_string())),
-    }
-}
-
-/// Waits until clients must stop, and then for the time that requests in progress may still take.
-async fn stop_timeout(stops: &mut watch::Receiver<bool>) {
-    let _ = stops.wait_for(|stops| *stops).await;
-    tokio::time::sleep(STOP_TIMEOUT).await;
+pub fn written(written: Result<(), RequestFailure>) -> Answer {
+    load::outcome(written.map(|()| Outcome::Done))
 }

@@ -346,7 +346,7 @@ impl System for Etcd {
             }
         };
         tokio::select! {
-            changed = change(processes, &mut client, proposal) => written(&changed),
+            changed = change(processes, &mut client, proposal) => written(changed),
             () = refused => (Outcome::Failed, Some("another change is in progress".into())),
         }
     }

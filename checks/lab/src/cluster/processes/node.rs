@@ -12,7 +12,7 @@ use raftlab_check::failure::Failure;
 use raftlab_check::verdict::exit;
 use raftlab_client::client::{Client, Options, Reason, Server as Connection};
 use raftlab_core::NodeId;
-use raftlab_judge::history::{Action, Outcome};
+use raftlab_judge::history::Outcome;
 use raftlab_node::api::{Consistency, MemberRequest, StatusDocument};
 use raftlab_node::chaos::ChaosRequest;
 use raftlab_node::peers::{Address, Peers};
@@ -21,7 +21,7 @@ use raftlab_server::program::Flags;
 
 use self::links::{Links, Way};
 use super::clients::{CHANGE_TIMEOUT, client, written};
-use super::system::{Answer, Operate, System};
+use super::system::{Answer, System};
 use super::{LOOKS_EVERY, Processes, Server, disks};
 use crate::cluster::backend::Backend;
 use crate::cluster::lock::lock;
@@ -185,27 +185,6 @@ impl System for Node {
     }
 }
 
-impl Operate for Client {
-    async fn operate(&mut self, key: &str, action: &Action) -> Answer {
-        match action {
-            Action::Get => match self.get(key, Consistency::Linearizable).await {
-                Ok(read) => (Outcome::Read(read.value), None),
-                // A read changes nothing, so after any error it counts as failed, not as unknown.
-                Err(reason) => (Outcome::Failed, Some(reason.to_string())),
-            },
-            Action::Put(value) => written(&self.put(key, value).await.map(drop)),
-            Action::Delete => written(&self.delete(key).await.map(drop)),
-            Action::Cas { expected, value } => {
-                match self.cas(key, expected.as_deref(), value.as_deref()).await {
-                    Ok(swapped) if swapped.swapped => (Outcome::Swapped, None),
-                    Ok(unequal) => (Outcome::Unequal(unequal.value), None),
-                    Err(failure) => written(&Err(failure)),
-                }
-            }
-        }
-    }
-}
-
 /// Returns the value of a key in the state machine of one server.
 pub async fn read<S: System<Client = Client>>(
     processes: &Processes<S>,
@@ -221,7 +200,7 @@ pub async fn change<S: System<Client = Client>>(processes: &Processes<S>, propos
     let options = Options { in_session: false, timeout: CHANGE_TIMEOUT, ..Options::default() };
     let request = member_request(processes, proposal);
     match request.and_then(|request| Ok((request, S::client(&processes.endpoints(), options)?))) {
-        Ok((request, mut client)) => written(&client.change(&request).await.map(drop)),
+        Ok((request, mut client)) => written(client.change(&request).await.map(drop)),
         Err(failure) => (Outcome::Failed, Some(failure.message)),
     }
 }

@@ -8,8 +8,9 @@ use std::sync::Arc;
 
 use raftlab_check::failure::Failure;
 use raftlab_client::client::{Options, Server as Connection};
+use raftlab_client::load::Target;
 use raftlab_core::NodeId;
-use raftlab_judge::history::{Action, Outcome};
+use raftlab_judge::history::Outcome;
 use raftlab_node::api::StatusDocument;
 
 use super::{Processes, Server};
@@ -18,17 +19,10 @@ use crate::scenario::{Expected, Injection, Proposal};
 /// Outcome of a request, and why it failed or why its outcome is unknown.
 pub type Answer = (Outcome, Option<String>);
 
-/// A client, which sends one request at a time.
-pub trait Operate: Send + 'static {
-    /// Sends an operation, and waits for its outcome. A write is never repeated if it may have taken effect, unless the
-    /// system executes it only once.
-    fn operate(&mut self, key: &str, action: &Action) -> impl Future<Output = Answer> + Send;
-}
-
 /// A replicated system under test.
 pub trait System: fmt::Debug + Send + Sync + Sized + 'static {
     /// Client of this system.
-    type Client: Operate;
+    type Client: Target;
 
     /// Name in the files of a run.
     const NAME: &'static str;

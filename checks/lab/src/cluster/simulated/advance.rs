@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use raftlab_client::load::Report;
 use raftlab_core::{NodeId, Time};
 use raftlab_node::api::EventDocument;
 use raftlab_node::metrics;
@@ -11,7 +12,7 @@ use super::clients::Crew;
 use super::workers::{Workers, outcome, reason};
 use crate::cluster::backend::Request;
 use crate::cluster::recording::{Recording, SAMPLES_EVERY_US, Samples};
-use raftlab_judge::history::{Operation, Outcome};
+use raftlab_judge::history::Outcome;
 
 /// A world and its clients.
 #[derive(Debug)]
@@ -19,8 +20,8 @@ pub struct Inner {
     pub world: World,
     /// Clients of the current load.
     pub crew: Option<Crew>,
-    /// Clients of the current measurement, and their finished operations.
-    pub measured: Option<(Workers, Vec<Operation>)>,
+    /// Clients of the current measurement, and their results so far.
+    pub measured: Option<(Workers, Report)>,
     /// Requests that a scenario sent one by one, with their numbers.
     pub requests: BTreeMap<ClientId, (u64, Request)>,
     /// Client that changes the membership.
@@ -52,8 +53,8 @@ impl Inner {
                 }
                 if let Some((number, request)) = self.requests.remove(&finished.client) {
                     end_request(run, number, &request, &finished);
-                } else if let Some((workers, operations)) = &mut self.measured {
-                    operations.extend(workers.receive(&finished));
+                } else if let Some((workers, report)) = &mut self.measured {
+                    workers.receive(&finished).inspect(|operation| report.count(operation, None));
                 } else if let Some(crew) = &mut self.crew {
                     crew.receive(&mut self.world, run, &finished);
                 }
@@ -124,7 +125,7 @@ impl Inner {
 
 fn end_request(run: &Recording, number: u64, request: &Request, finished: &FinishedRequest) {
     let outcome = match (request, &finished.response) {
-        (Request::Operation { action, .. }, response) => outcome(action, Some(response)),
+        (Request::Operation { action, .. }, response) => outcome(action, response),
         (Request::Change(_), ClientResponse::NotDone(_)) => Outcome::Failed,
         (Request::Change(_), ClientResponse::Unknown(_)) => Outcome::Unknown,
         (Request::Change(_), _) => Outcome::Done,

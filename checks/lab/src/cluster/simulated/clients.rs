@@ -29,10 +29,9 @@ pub struct Crew {
 impl Crew {
     /// Starts the clients.
     pub fn begin(world: &mut World, run: &Recording, load: &Load) -> Crew {
-        let (now, seed) = (world.now().0, run.workload.seed());
-        let first = run.workload.number(u64::from(load.clients));
+        let now = world.now().0;
         let mut workers = Workers::default();
-        workers.begin(world, (first, seed), load, &[]);
+        workers.add(world, &run.workload.plan(load), &[]);
         Crew {
             workers,
             tally: Tally::default(),

@@ -8,31 +8,20 @@ use std::ops::Range;
 
 use raftlab_check::failure::Failure;
 use raftlab_check::verdict::exit;
+use raftlab_client::load::{Plan, Report, STOP_TIMEOUT};
 use raftlab_core::NodeId;
-use raftlab_judge::history::{Action, Operation, Outcome};
-use raftlab_node::syncs::percentile;
+use raftlab_judge::history::Action;
 use raftlab_sim::ClientResponse;
 use raftlab_units::format::float;
 use raftlab_units::micros;
 
 use super::workers::{Workers, request};
 use super::{Inner, Simulated};
-use crate::cluster::load::STOP_TIMEOUT;
-use crate::cluster::load::chooser::Chooser;
-use crate::cluster::measure::{VALUE_BYTES, key, not_filled, nothing_read, warm_up};
+use crate::cluster::measure::{VALUE_BYTES, not_filled, sample, warm_up};
 use crate::cluster::recording::Recording;
 use crate::cluster::view::View;
 use crate::run::measured::{Costs, Sample};
 use crate::scenario::Measure;
-
-/// Responses in one window.
-#[derive(Debug, Default)]
-struct Counted {
-    /// Latencies of successful reads, in microseconds.
-    reads_us: Vec<u64>,
-    writes: u64,
-    failed: u64,
-}
 
 /// Number of AppendEntries messages that a server has sent, and number of its fsyncs.
 #[derive(Clone, Copy, Debug)]
@@ -47,11 +36,13 @@ impl Simulated {
     /// # Errors
     ///
     /// If a write fails.
-    pub fn fill(&self, keys: Range<u32>) -> Result<(), Failure> {
+    pub fn fill(&self, plan: &Plan, keys: Range<u32>) -> Result<(), Failure> {
         let mut inner = self.inner();
         let client = inner.operator;
         for number in keys {
-            inner.world.request(client, request(&key(number.into()), &Action::Put(".".repeat(VALUE_BYTES))));
+            inner
+                .world
+                .request(client, request(&plan.key(number.into()), &Action::Put(".".repeat(VALUE_BYTES))));
             if let Some(ClientResponse::NotDone(why) | ClientResponse::Unknown(why)) =
                 inner.advance(&self.run, u64::MAX, Some(client))
             {
@@ -61,12 +52,12 @@ impl Simulated {
         Ok(())
     }
 
-    /// Runs the clients for one measurement. `window` is the number of this measurement.
+    /// Runs the clients for one measurement.
     ///
     /// # Errors
     ///
     /// If there is no leader, or no read succeeded.
-    pub fn measure_window(&self, measure: &Measure, window: u64) -> Result<Sample, Failure> {
+    pub fn measure_window(&self, measure: &Measure, plan: &Plan) -> Result<Sample, Failure> {
         let view = self.view();
         let leads = view.leader().zip(view.of_leader());
         let (leader, followers) =
@@ -79,26 +70,24 @@ impl Simulated {
         let lasts = micros(measure.lasts);
         let idle = is_counted.then(|| inner.works_for(&self.run, leader, lasts));
         let mut workers = Workers::default();
-        let seed = self.run.workload.seed().wrapping_add(window);
-        workers.add(&mut inner.world, Chooser::for_measurement(seed, measure), &[]);
-        inner.measured = Some((workers, Vec::new()));
-        inner.works_for(&self.run, leader, micros(warm_up(measure)));
-        inner.measured.iter_mut().for_each(|(_, operations)| operations.clear());
+        workers.add(&mut inner.world, plan, &[]);
+        let warm_up = micros(warm_up(measure));
+        inner.measured = Some((workers, Report::new(inner.world.now().0 + warm_up + 1)));
+        inner.works_for(&self.run, leader, warm_up);
         let busy = inner.works_for(&self.run, leader, lasts);
-        let (workers, operations) = inner.measured.take().unwrap_or_default();
+        let Some((workers, mut report)) = inner.measured.take() else { unreachable!("it was set above") };
+        report.elapsed = measure.lasts;
         // Wait for the last responses, which do not count. This ends because requests have a timeout.
         while workers.clients().any(|client| inner.world.is_busy(client)) {
             inner.works_for(&self.run, leader, micros(STOP_TIMEOUT) / 100);
         }
-        let counted = Counted::of(&operations);
         drop(inner);
         let after = self.view();
         // If the leader changed, its work is not comparable.
         let costs = idle
             .filter(|_| after.leader() == Some(leader))
-            .map(|idle| busy.beyond(idle, followers, &counted));
-        let fsync_p50_us = after.of_leader().map_or(0, |leader| leader.fsync_p50_us);
-        counted.sample(measure, float(fsync_p50_us), costs)
+            .map(|idle| busy.beyond(idle, followers, report.reads.count()));
+        sample(&report, &after, costs)
     }
 
     fn view(&self) -> View {
@@ -126,44 +115,12 @@ impl Inner {
 
 impl Work {
     /// Returns the cost of a read: the work beyond that of an idle server.
-    fn beyond(self, idle: Work, followers: usize, counted: &Counted) -> Costs {
-        let reads = float(counted.reads_us.len().max(1) as u64);
+    fn beyond(self, idle: Work, followers: usize, reads: u64) -> Costs {
+        let reads = float(reads.max(1));
         let beyond = |busy: u64, idle: u64| (float(busy) - float(idle)) / reads;
         Costs {
             rounds_per_read: beyond(self.appends, idle.appends) / float(followers.max(1) as u64),
             fsyncs_per_read: beyond(self.syncs, idle.syncs),
         }
-    }
-}
-
-impl Counted {
-    fn of(operations: &[Operation]) -> Counted {
-        let mut counted = Counted::default();
-        for operation in operations {
-            match (&operation.outcome, operation.end_us) {
-                (Outcome::Read(_), Some(end_us)) => counted.reads_us.push(end_us - operation.start_us),
-                (Outcome::Done, _) => counted.writes += 1,
-                _ => counted.failed += 1,
-            }
-        }
-        counted
-    }
-
-    fn sample(self, measure: &Measure, fsync_p50_us: f64, costs: Option<Costs>) -> Result<Sample, Failure> {
-        let Counted { mut reads_us, writes, failed } = self;
-        if reads_us.is_empty() {
-            return Err(nothing_read(failed));
-        }
-        reads_us.sort_unstable();
-        let at = |percent: usize| float(percentile(&reads_us, percent));
-        let done = float(reads_us.len() as u64 + writes);
-        Ok(Sample {
-            operations_per_second: done / measure.lasts.as_secs_f64(),
-            read_p50_us: at(50),
-            read_p99_us: at(99),
-            fsync_p50_us,
-            costs,
-            failed,
-        })
     }
 }

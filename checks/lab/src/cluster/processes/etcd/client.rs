@@ -5,14 +5,12 @@ use std::net::SocketAddr;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use raftlab_check::failure::Failure;
 use raftlab_client::client::{Client, Failure as RequestFailure, HttpRequest, Options, Reason};
+use raftlab_client::load::Target;
 use raftlab_judge::history::{Action, Outcome};
 use raftlab_node::api::{Code, ErrorDocument};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-
-use crate::cluster::processes::clients::written;
-use crate::cluster::processes::system::{Answer, Operate};
 
 /// A client of an etcd cluster.
 #[derive(Debug)]
@@ -81,22 +79,22 @@ impl EtcdClient {
     }
 }
 
-impl Operate for EtcdClient {
-    async fn operate(&mut self, key: &str, action: &Action) -> Answer {
+impl Target for EtcdClient {
+    async fn operate(&mut self, key: &str, action: &Action) -> Result<Outcome, RequestFailure> {
         let encoded = encode(key);
         match action {
-            Action::Get => match self.get(key, false).await {
-                Ok(value) => (Outcome::Read(value), None),
-                // A read changes nothing, so after any error it counts as failed, not as unknown.
-                Err(failure) => (Outcome::Failed, Some(failure.reason().to_string())),
-            },
+            Action::Get => {
+                let read = self.get(key, false).await;
+                read.map(Outcome::Read).map_err(|failure| RequestFailure::NotDone(failure.reason().clone()))
+            }
             Action::Put(value) => {
                 let body = json!({"key": encoded, "value": encode(value)});
-                written(&self.send::<Value>("/v3/kv/put", &body, true).await.map(drop))
+                self.send::<Value>("/v3/kv/put", &body, true).await.map(|_| Outcome::Done)
             }
-            Action::Delete => written(
-                &self.send::<Value>("/v3/kv/deleterange", &json!({"key": encoded}), true).await.map(drop),
-            ),
+            Action::Delete => {
+                let body = json!({"key": encoded});
+                self.send::<Value>("/v3/kv/deleterange", &body, true).await.map(|_| Outcome::Done)
+            }
             Action::Cas { expected, value } => {
                 let compare = match expected {
                     Some(expected) => json!({"target": "VALUE", "key": encoded, "value": encode(expected)}),
@@ -108,14 +106,13 @@ impl Operate for EtcdClient {
                 };
                 let read = json!({"request_range": {"key": encoded}});
                 let body = json!({"compare": [compare], "success": [swap], "failure": [read]});
-                match self.send::<Transaction>("/v3/kv/txn", &body, true).await {
-                    Ok(done) if done.succeeded => (Outcome::Swapped, None),
-                    Ok(done) => {
-                        let range = done.responses.into_iter().find_map(|response| response.response_range);
-                        (Outcome::Unequal(range.and_then(Range::value)), None)
-                    }
-                    Err(failure) => written(&Err(failure)),
-                }
+                let done = self.send::<Transaction>("/v3/kv/txn", &body, true).await?;
+                let found = done.responses.into_iter().find_map(|response| response.response_range);
+                Ok(if done.succeeded {
+                    Outcome::Swapped
+                } else {
+                    Outcome::Unequal(found.and_then(Range::value))
+                })
             }
         }
     }

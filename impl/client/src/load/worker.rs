@@ -1,0 +1,173 @@
+//! One client of a load: what it sends, and when.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::time::Duration;
+
+use raftlab_node::operation::{Action, Operation, Outcome};
+use raftlab_units::format::float;
+use raftlab_units::micros;
+use rand_chacha::ChaCha8Rng;
+use rand_chacha::rand_core::{RngCore, SeedableRng};
+
+/// Percentage of writes that are a compare-and-swap, in [`Mix::All`].
+const CAS_PERCENT: u64 = 25;
+
+/// Percentage of writes that are a delete, in [`Mix::All`].
+const DELETE_PERCENT: u64 = 10;
+
+/// What the clients of a load send. The same plan gives each client the same keys, and the same kinds of operations.
+#[derive(Clone, Debug)]
+pub struct Plan {
+    /// Numbers of the clients.
+    pub clients: Range<u64>,
+    /// Number of keys.
+    pub keys: u64,
+    /// Prefix of every key.
+    pub key_prefix: &'static str,
+    /// Ratio of reads to writes. At least one of the two must be greater than 0.
+    pub reads: (u32, u32),
+    /// Kinds of writes.
+    pub mix: Mix,
+    /// Maximum number of requests per second of all clients together; unlimited if absent.
+    pub rate: Option<u32>,
+    /// Seed for keys and operations. It is part of every value, so a second load on the same cluster needs another
+    /// seed, or other numbers for its clients.
+    pub seed: u64,
+}
+
+/// Kinds of writes in a load.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Mix {
+    /// Only puts, to measure speed. All keys have the same length, and so do all values.
+    Puts {
+        /// Size of a value, in bytes. A value is longer if the part that makes it unique needs more.
+        value_bytes: usize,
+    },
+    /// Puts, compare-and-swaps and deletes with short values, to check linearizability.
+    All,
+}
+
+/// One client of a load, as a state machine: call [`begin`](Worker::begin) when a request is
+/// [due](Worker::due_at_us), and [`end`](Worker::end) when it has an outcome. Times are microseconds on any one clock.
+#[derive(Debug)]
+pub struct Worker {
+    id: u64,
+    plan: Plan,
+    rng: ChaCha8Rng,
+    /// Number of values that this client has created.
+    written: u64,
+    /// Value of each key when this client last saw it. Its next compare-and-swap expects that value.
+    seen: BTreeMap<String, Option<String>>,
+    /// Interval between two requests, or 0 if the rate is not limited.
+    interval_us: u64,
+    due_at_us: u64,
+    /// Key, action and start of the request in progress.
+    in_progress: Option<(String, Action, u64)>,
+}
+
+impl Plan {
+    /// Returns the clients of a load that starts at `now_us`.
+    pub fn workers(&self, now_us: u64) -> impl Iterator<Item = Worker> {
+        self.clients.clone().map(move |id| Worker::new(id, self.clone(), now_us))
+    }
+
+    /// Returns a key by its number.
+    pub fn key(&self, number: u64) -> String {
+        let digits = if self.mix == Mix::All { 1 } else { 8 };
+        format!("{}{number:0digits$}", self.key_prefix)
+    }
+}
+
+impl Worker {
+    fn new(id: u64, plan: Plan, now_us: u64) -> Worker {
+        let mut rng = ChaCha8Rng::seed_from_u64(plan.seed);
+        rng.set_stream(id);
+        let (mut interval_us, mut due_at_us) = (0, now_us);
+        if let Some(rate) = plan.rate {
+            let clients = float(plan.clients.end - plan.clients.start);
+            let interval = Duration::from_secs_f64(clients / f64::from(rate));
+            // A random delay keeps the clients from sending all at once.
+            let delay = interval.mul_f64(f64::from(rng.next_u32()) / f64::from(u32::MAX));
+            interval_us = micros(interval);
+            due_at_us += interval_us + micros(delay);
+        }
+        Worker { id, plan, rng, written: 0, seen: BTreeMap::new(), interval_us, due_at_us, in_progress: None }
+    }
+
+    /// Returns the time of the next request, or `None` while a request is in progress.
+    pub fn due_at_us(&self) -> Option<u64> {
+        self.in_progress.is_none().then_some(self.due_at_us)
+    }
+
+    /// Starts the next request, and returns its key and action.
+    pub fn begin(&mut self, now_us: u64) -> (&str, &Action) {
+        let (reads, writes) = (u64::from(self.plan.reads.0), u64::from(self.plan.reads.1));
+        let number = self.below(self.plan.keys);
+        let key = self.plan.key(number);
+        let action = if self.below(reads + writes) < reads { Action::Get } else { self.next_write(&key) };
+        let (key, action, _) = self.in_progress.insert((key, action, now_us));
+        (key, action)
+    }
+
+    /// Returns the action of the request in progress.
+    pub fn action(&self) -> Option<&Action> {
+        self.in_progress.as_ref().map(|(_, action, _)| action)
+    }
+
+    /// Ends the request in progress, if there is one, and returns it. `reason` says why it failed, or why its outcome
+    /// is unknown.
+    pub fn end(&mut self, now_us: u64, outcome: Outcome, reason: Option<String>) -> Option<Operation> {
+        let (key, action, start_us) = self.in_progress.take()?;
+        // After a slow response, a client sends no burst of requests to make up for its rate.
+        self.due_at_us = now_us.max(self.due_at_us + self.interval_us);
+        // A read changes nothing, so without a value it counts as failed, not as unknown.
+        let outcome =
+            if action == Action::Get && outcome == Outcome::Unknown { Outcome::Failed } else { outcome };
+        let operation = Operation::new(self.id, key, action, (start_us, now_us), outcome);
+        if self.plan.mix == Mix::All {
+            self.remember(&operation);
+        }
+        Some(Operation { reason, ..operation })
+    }
+
+    fn next_write(&mut self, key: &str) -> Action {
+        if let Mix::Puts { value_bytes } = self.plan.mix {
+            let value = self.next_value();
+            let padding = ".".repeat(value_bytes.saturating_sub(value.len()));
+            return Action::Put(value + &padding);
+        }
+        match self.below(100) {
+            ..CAS_PERCENT => {
+                let expected = self.seen.get(key).cloned().flatten();
+                // One in eight compare-and-swaps deletes the key.
+                Action::Cas { expected, value: (self.below(8) > 0).then(|| self.next_value()) }
+            }
+            percent if percent < CAS_PERCENT + DELETE_PERCENT => Action::Delete,
+            _ => Action::Put(self.next_value()),
+        }
+    }
+
+    /// Returns a value that no other call returns, in any client of this load.
+    fn next_value(&mut self) -> String {
+        self.written += 1;
+        format!("{:x}.{}.{}", self.plan.seed, self.id, self.written)
+    }
+
+    /// Returns a random number below `limit`, or 0 if `limit` is 0. The modulo bias is negligible here.
+    fn below(&mut self, limit: u64) -> u64 {
+        self.rng.next_u64() % limit.max(1)
+    }
+
+    /// Remembers the value of a key, if an operation shows it.
+    fn remember(&mut self, operation: &Operation) {
+        let value = match (&operation.action, &operation.outcome) {
+            (Action::Put(value), Outcome::Done) => Some(value.clone()),
+            (Action::Delete, Outcome::Done) => None,
+            (Action::Cas { value, .. }, Outcome::Swapped)
+            | (_, Outcome::Read(value) | Outcome::Unequal(value)) => value.clone(),
+            _ => return,
+        };
+        self.seen.insert(operation.key.clone(), value);
+    }
+}

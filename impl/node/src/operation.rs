@@ -1,0 +1,131 @@
+//! An operation on the key-value store, as its client sees it: what it asked for, when, and with what outcome.
+//!
+//! The load generator creates these, for real and for simulated servers. The linearizability check reads them.
+
+use std::fmt;
+
+/// One request of one client for one key, with its outcome.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Operation {
+    /// Number of the client.
+    pub client: u64,
+    /// Key that the request is for.
+    pub key: String,
+    /// Request.
+    pub action: Action,
+    /// Time just before the request was sent, in microseconds on a clock that all clients share.
+    pub start_us: u64,
+    /// Time just after the response arrived, in microseconds on the same clock. `None` without a response.
+    pub end_us: Option<u64>,
+    /// Outcome, as far as the client knows.
+    pub outcome: Outcome,
+    /// Time at which the client stopped waiting, in microseconds on the same clock as `start_us`. `None` if the outcome
+    /// is known. The request may still take effect later.
+    pub gave_up_us: Option<u64>,
+    /// Reason why the operation failed, or why its outcome is unknown, if the client knows it.
+    pub reason: Option<String>,
+}
+
+/// A request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Action {
+    /// Writes a value.
+    Put(String),
+    /// Reads the value.
+    Get,
+    /// Compare-and-swap: replaces the value if it is the expected one. `None` means no value.
+    Cas {
+        /// Value that must be present.
+        expected: Option<String>,
+        /// New value.
+        value: Option<String>,
+    },
+    /// Removes the value.
+    Delete,
+}
+
+/// The outcome of an operation, as its client knows it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    /// A put or delete took effect.
+    Done,
+    /// A get returned this value. `None` means no value.
+    Read(Option<String>),
+    /// A cas found the expected value and replaced it.
+    Swapped,
+    /// A cas found this other value and changed nothing. `None` means no value.
+    Unequal(Option<String>),
+    /// The operation did not take effect and never will.
+    Failed,
+    /// The operation may have taken effect, may take effect at any later time, or may never do so.
+    Unknown,
+}
+
+impl Operation {
+    /// Creates an operation from its start and end, in microseconds. If the outcome is unknown, the second time is when
+    /// the client stopped waiting.
+    pub fn new(
+        client: u64,
+        key: String,
+        action: Action,
+        (start_us, end_us): (u64, u64),
+        outcome: Outcome,
+    ) -> Operation {
+        let (end_us, gave_up_us) =
+            if outcome == Outcome::Unknown { (None, Some(end_us)) } else { (Some(end_us), None) };
+        Operation { client, key, action, start_us, end_us, outcome, gave_up_us, reason: None }
+    }
+
+    /// Returns whether the operation completed: its outcome is neither failed nor unknown.
+    pub fn is_done(&self) -> bool {
+        !matches!(self.outcome, Outcome::Failed | Outcome::Unknown)
+    }
+}
+
+impl Action {
+    /// Returns the name used in files.
+    pub const fn name(&self) -> &'static str {
+        match self {
+            Action::Put(_) => "put",
+            Action::Get => "get",
+            Action::Cas { .. } => "cas",
+            Action::Delete => "delete",
+        }
+    }
+}
+
+impl fmt::Display for Operation {
+    /// Formats an operation: `put "a"`, `get → nothing`, `cas "a" → "b" not swapped: "c"`, or
+    /// `get failed: the server is down`. A question mark means an unknown outcome.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.action {
+            Action::Put(value) => write!(f, "put {value:?}")?,
+            Action::Get => f.write_str("get")?,
+            Action::Cas { expected, value } => write!(f, "cas {} → {}", Shown(expected), Shown(value))?,
+            Action::Delete => f.write_str("delete")?,
+        }
+        match &self.outcome {
+            Outcome::Done => Ok(()),
+            Outcome::Read(value) => write!(f, " → {}", Shown(value)),
+            Outcome::Swapped => f.write_str(" swapped"),
+            Outcome::Unequal(value) => write!(f, " not swapped: {}", Shown(value)),
+            Outcome::Failed => {
+                f.write_str(" failed")?;
+                self.reason.iter().try_for_each(|reason| write!(f, ": {reason}"))
+            }
+            Outcome::Unknown => f.write_str(" ?"),
+        }
+    }
+}
+
+/// An optional value, formatted for people.
+struct Shown<'a>(&'a Option<String>);
+
+impl fmt::Display for Shown<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.0 {
+            Some(value) => write!(f, "{value:?}"),
+            None => f.write_str("nothing"),
+        }
+    }
+}

@@ -4,7 +4,7 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | [`backend`] | the trait |
+//! | [`backend`], [`launcher`] | the trait, and how a run gets one |
 //! | [`processes`], [`simulated`] | its implementations |
 //! | [`faults`] | fault injection on any backend |
 //! | [`recording`] | the files of a run, and everything else that it records |
@@ -13,6 +13,7 @@
 
 pub mod backend;
 pub mod faults;
+pub mod launcher;
 pub mod load;
 pub mod lock;
 pub mod measure;

@@ -215,7 +215,7 @@ impl Raft {
         rule!(self, TermNotOfSnapshot);
         self.commit = snapshot.last.index;
         effects.restore(snapshot);
-        #[cfg(feature = "weaken")]
-        self.delete_after_snapshot(effects);
+        rule!(self, StaleSnapshotIgnored(effects));
+        rule!(self, MatchingSuffixKept(effects));
     }
 }

@@ -30,9 +30,9 @@ macro_rules! guard {
 }
 
 macro_rules! rule {
-    ($raft:ident, $rule:ident) => {
+    ($raft:ident, $rule:ident $(($context:expr))?) => {
         if $raft.is_disabled($crate::Rule::$rule) {
-            $crate::weaken::disabled!($rule, $raft);
+            $crate::weaken::disabled!($rule $(($context))?, $raft);
         }
     };
     ($raft:ident, $rule:ident $(($($context:expr),+))?, $value:expr) => {
@@ -95,6 +95,8 @@ macro_rules! disabled {
 
     // Snapshots.
     (SnapshotUpToItsEnd, $raft:ident, $value:expr) => { $value.prev() };
+    (StaleSnapshotIgnored($effects:expr), $raft:ident) => { $raft.delete_after_snapshot($effects) };
+    (MatchingSuffixKept($effects:expr), $raft:ident) => { $raft.delete_after_snapshot($effects) };
     (TermNotOfSnapshot, $raft:ident) => { $raft.term = $raft.log.base().term };
 
     ($rule:ident, $raft:ident, $value:expr) => { Default::default() };

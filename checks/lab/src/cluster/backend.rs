@@ -1,7 +1,7 @@
 //! The system under test, as a run sees it: servers that start, stop and fail, and clients that talk to them.
 //!
 //! [`processes`](super::processes) runs real servers on this machine, raftlab's own or those of another system, and
-//! [`simulated`](super::simulated) runs them in virtual time. Nothing outside of the two knows which one a run uses.
+//! [`simulated`](super::simulated) runs them in virtual time. A run never asks which one it has.
 
 use std::fmt;
 use std::future::poll_fn;
@@ -62,6 +62,12 @@ pub trait Backend: fmt::Debug + Send + Sync {
 
     /// Returns why this system does not meet an expectation now, if it is known to behave differently from raftlab.
     fn explain(&self, _: &Expected) -> Option<String> {
+        None
+    }
+
+    /// Returns why this system may need up to twice the time that a scenario allows for an expectation. `None` if it
+    /// must be in time.
+    fn explain_delay(&self, _: &Expected) -> Option<String> {
         None
     }
 

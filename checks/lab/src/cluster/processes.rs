@@ -24,9 +24,10 @@ pub mod tied;
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::marker::PhantomData;
 use std::net::SocketAddr;
 use std::ops::Range;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
@@ -44,11 +45,14 @@ use self::outside::Outside;
 use self::ports::Ports;
 use self::system::System;
 use super::backend::{Backend, Pending, Process, Request};
+use super::launcher::{Launched, Launcher};
 use super::lock::lock;
-use super::recording::{Recording, Samples};
+use super::recording::{Recording, Samples, Settings};
+use crate::run::clock::Clock;
 use crate::run::files::ServerDocument;
 use crate::run::measured::Sample;
-use crate::scenario::{Expected, Injection, Load, Measure, Proposal};
+use crate::run::narrator::{Narrator, Where};
+use crate::scenario::{Expected, Injection, Load, Measure, Proposal, Scenario};
 
 /// Timeout of a request that this process sends to a server.
 const ANSWERS_WITHIN: Duration = Duration::from_secs(1);
@@ -101,11 +105,7 @@ pub struct Server {
 
 impl<S: System> Processes<S> {
     /// Creates a backend without servers.
-    ///
-    /// # Errors
-    ///
-    /// If the file of this program is not known.
-    pub fn new(run: Arc<Recording>, system: S) -> Result<Processes<S>, Failure> {
+    fn new(run: Arc<Recording>, system: S) -> Result<Processes<S>, Failure> {
         let program = std::env::current_exe();
         Ok(Processes {
             program: program.map_err(|error| Failure::io(format!("cannot locate `lab`: {error}")))?,
@@ -179,6 +179,37 @@ impl<S: System> Processes<S> {
     }
 }
 
+/// Launcher of the servers of the system `S`, as processes of this machine.
+#[derive(Debug)]
+pub struct Live<S>(pub PhantomData<S>);
+
+impl<S: System> Launcher for Live<S> {
+    fn is_deterministic(&self) -> bool {
+        false
+    }
+
+    fn jobs(&self) -> usize {
+        S::JOBS
+    }
+
+    fn lacks(&self, scenario: &Scenario, flags: &[String]) -> Option<String> {
+        S::lacks(scenario, flags)
+    }
+
+    fn check(&self, scenario: Option<&Scenario>, flags: &[String]) -> Result<(), Failure> {
+        S::new(flags)?;
+        scenario.map_or(Ok(()), S::check)
+    }
+
+    fn launch(&self, dir: &Path, settings: Settings, to: Where) -> Result<Launched, Failure> {
+        let system = S::new(&settings.flags)?;
+        let run = Arc::new(Recording::create(dir, settings, Narrator::new(to, Clock::Machine))?);
+        let processes = Arc::new(Processes::new(Arc::clone(&run), system)?);
+        processes.set_flags(&run.settings.flags)?;
+        Ok((run, Box::new(processes)))
+    }
+}
+
 impl Server {
     /// Returns the directory of the log: where it was moved to, or else `default` inside the data directory.
     fn log_dir(&self, default: &str) -> PathBuf {
@@ -197,6 +228,12 @@ impl<S: System> Backend for Arc<Processes<S>> {
 
     fn explain(&self, expected: &Expected) -> Option<String> {
         S::explain(self, expected)
+    }
+
+    fn explain_delay(&self, expected: &Expected) -> Option<String> {
+        // The timeouts in scenarios fit raftlab's elections.
+        let system = self.system.version().filter(|_| *expected == Expected::Leader(None))?;
+        Some(format!("{system} has random election timeouts, and votes can split (§5.2)"))
     }
 
     fn adds_before_start(&self) -> bool {

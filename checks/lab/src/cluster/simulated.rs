@@ -36,6 +36,7 @@ use self::clients::Crew;
 use self::journals::Journals;
 use self::workers::request;
 use super::backend::{Backend, Pending, Process, Request, ready};
+use super::launcher::{Launched, Launcher};
 use super::lock::lock;
 use super::recording::{JOURNALS, Recording, Settings};
 use crate::random::host_bugs::weaken;
@@ -43,6 +44,7 @@ use crate::run::clock::Clock;
 use crate::run::files::ServerDocument;
 use crate::run::measured::Sample;
 use crate::run::metrics;
+use crate::run::narrator::{Narrator, Where};
 use crate::scenario::{Injection, Load, Measure, Proposal};
 
 /// File with a hash of everything that happened: the same for every run with the same seed.
@@ -61,19 +63,32 @@ pub struct Simulated {
     inner: Mutex<Inner>,
 }
 
-/// Creates the world of a run, and its clock.
-///
-/// # Errors
-///
-/// If the servers' flags are invalid.
-pub fn world(settings: &Settings, dir: &Path) -> Result<(World, Clock), Failure> {
-    let observer: Box<dyn WorldObserver> =
-        if settings.is_recorded { Box::new(Journals::new(dir.join(JOURNALS))) } else { Box::new(NoObserver) };
-    let (without, flags) = spec::without(&settings.flags)?;
-    let world =
-        weaken(World::new(settings.seed, spec::spec(&flags)?, Durations::default(), observer), without);
-    let clock = Clock::World(Arc::clone(world.clock()));
-    Ok((world, clock))
+/// Launcher of simulated worlds.
+#[derive(Debug)]
+pub struct Simulator;
+
+impl Launcher for Simulator {
+    fn is_deterministic(&self) -> bool {
+        true
+    }
+
+    fn jobs(&self) -> usize {
+        std::thread::available_parallelism().map_or(1, usize::from)
+    }
+
+    fn launch(&self, dir: &Path, settings: Settings, to: Where) -> Result<Launched, Failure> {
+        let observer: Box<dyn WorldObserver> = if settings.is_recorded {
+            Box::new(Journals::new(dir.join(JOURNALS)))
+        } else {
+            Box::new(NoObserver)
+        };
+        let (without, flags) = spec::without(&settings.flags)?;
+        let world = World::new(settings.seed, spec::spec(&flags)?, Durations::default(), observer);
+        let world = weaken(world, without);
+        let narrator = Narrator::new(to, Clock::World(Arc::clone(world.clock())));
+        let run = Arc::new(Recording::create(dir, settings, narrator)?);
+        Ok((Arc::clone(&run), Box::new(Simulated::new(run, world))))
+    }
 }
 
 /// Injects a fault into a world. Returns details for people, which may be empty, or `None` if the fault had no effect.

@@ -77,13 +77,11 @@ pub async fn await_outcome(cluster: &Cluster, expect: &Expect) -> Outcome {
     }
 }
 
-/// Returns why another system did not meet an expectation in time, if that is no failure.
+/// Returns why the system did not meet an expectation in time, if that is no failure.
 async fn explain(cluster: &Cluster, expect: &Expect, before: &mut Before) -> Option<String> {
-    let system = cluster.backend.version()?;
-    if expect.what != Expected::Leader(None) {
+    let Some(why) = cluster.backend.explain_delay(&expect.what) else {
         return cluster.backend.explain(&expect.what);
-    }
-    // The timeouts in scenarios fit raftlab's elections. Another system may need longer, so keep waiting.
+    };
     let began = before.began;
     while !is_true(cluster, &cluster.look().await, &expect.what, before).await {
         if began.until(cluster.run.now()) >= 2 * expect.within {
@@ -93,9 +91,7 @@ async fn explain(cluster: &Cluster, expect: &Expect, before: &mut Before) -> Opt
         before.looked = cluster.run.now();
     }
     let ms = began.until(cluster.run.now()).as_millis();
-    Some(format!(
-        "{system} has a leader only after {ms} ms: its timeouts are random, and votes can split (§5.2)"
-    ))
+    Some(format!("`{}` took {ms} ms, because {why}", expect.what))
 }
 
 /// Polls the status of all servers for a limited time. Servers that have not answered by then count as silent.

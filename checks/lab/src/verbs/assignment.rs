@@ -254,11 +254,7 @@ fn systems(is_chosen: impl Fn(On) -> bool) -> Vec<On> {
 
 /// Returns the directory for the runs of a system.
 fn home(dir: &Path, on: On) -> PathBuf {
-    on.typed()
-        .split(' ')
-        .next_back()
-        .filter(|name| !name.is_empty())
-        .map_or(dir.into(), |name| dir.join(name))
+    if on == On::default() { dir.to_path_buf() } else { dir.join(on.to_string()) }
 }
 
 /// Returns why a system cannot run a scenario, if so.
@@ -316,8 +312,7 @@ fn compared(behaviour: &Behaviour, dir: &Path, on: &[On]) -> Result<Part, Failur
     let system = |on: &On| {
         let own = home(dir, *on).join(scenario);
         if let Some(why) = lacks(scenario, *on)? {
-            let system = on.typed().trim_start_matches(" --on ").to_string();
-            return Ok(Evidence { system, lines: vec![why], ..Evidence::default() });
+            return Ok(Evidence { system: on.to_string(), lines: vec![why], ..Evidence::default() });
         }
         let document: RunDocument = serde_json::from_str(&read(&own.join("run.json"))?)
             .map_err(|error| Failure::data(format!("{}: {error}", own.display())))?;

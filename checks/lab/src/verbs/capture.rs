@@ -10,7 +10,7 @@ use raftlab_check::console::Console;
 use raftlab_check::failure::Failure;
 use raftlab_check::verdict::exit;
 
-use super::cli::{On, RunArgs};
+use super::cli::RunArgs;
 use super::{run, start};
 use crate::scenario::library;
 
@@ -26,7 +26,7 @@ const WITH_PAGE: [&str; 3] = ["truncated", "survives", "lease"];
 ///
 /// If other options contradict `--capture`, or a file cannot be written.
 pub fn all(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
-    if args.scenario.as_deref() != Some("all") || args.on != On::Sim {
+    if args.scenario.as_deref() != Some("all") || !args.on.launcher().is_deterministic() {
         let says = "`--capture` works only with `all`, in the simulator: lab run all --capture DIR";
         return Err(Failure::usage(says));
     }

@@ -1,10 +1,18 @@
 //! Arguments of the subcommands of `lab`.
 
+use std::fmt;
+use std::marker::PhantomData;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 
+use crate::cluster::launcher::Launcher;
+use crate::cluster::processes::Live;
+use crate::cluster::processes::etcd::Etcd;
+use crate::cluster::processes::hashicorp::Hashicorp;
+use crate::cluster::processes::node::Node;
+use crate::cluster::simulated::Simulator;
 use crate::scenario::{self, Group, Load, Verb};
 
 /// Arguments of `lab up`.
@@ -34,7 +42,7 @@ pub struct RunOptions {
     /// Do not record the servers' inputs (journals): saves disk space, but they cannot be replayed and checked
     #[arg(long)]
     pub no_record: bool,
-    /// Keep the servers' data directories, and recordings above 20 MB, even if nothing went wrong (real processes only)
+    /// Keep the servers' data directories, and recordings above 20 MB, even if nothing went wrong
     #[arg(long)]
     pub keep_data: bool,
     /// Additional flags for each server, such as `-- --read-mode lease`: see `lab node --help`
@@ -91,19 +99,25 @@ pub enum On {
 }
 
 impl On {
-    /// Returns whether the servers are another system's, and not raftlab's own.
-    pub fn is_foreign(self) -> bool {
-        matches!(self, On::Etcd | On::Hashicorp)
+    /// Returns what creates these servers. Everything in which they differ is behind this value.
+    pub fn launcher(self) -> &'static dyn Launcher {
+        match self {
+            On::Sim => &Simulator,
+            On::Udp => &Live::<Node>(PhantomData),
+            On::Etcd => &Live::<Etcd>(PhantomData),
+            On::Hashicorp => &Live::<Hashicorp>(PhantomData),
+        }
     }
 
     /// Returns the option `--on` for a command line, after a space. Empty for the simulator, which is the default.
-    pub fn typed(self) -> &'static str {
-        match self {
-            On::Sim => "",
-            On::Udp => " --on udp",
-            On::Etcd => " --on etcd",
-            On::Hashicorp => " --on hashicorp",
-        }
+    pub fn typed(self) -> String {
+        if self == On::default() { String::new() } else { format!(" --on {self}") }
+    }
+}
+
+impl fmt::Display for On {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.to_possible_value().map_or(Ok(()), |value| f.write_str(value.get_name()))
     }
 }
 

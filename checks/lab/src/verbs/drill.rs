@@ -133,7 +133,8 @@ fn begin(drill: &Drill, dir: &Path, common: &Common) -> Result<u64, Failure> {
 /// happened.
 fn make(drill: &Drill, seed: u64, dir: &Path, common: &Common) -> Result<bool, Failure> {
     let away = Away(dir.join(".away"));
-    let run = RunOptions { dir: Some(away.0.clone()), is_part: true, ..RunOptions::default() };
+    let run =
+        RunOptions { dir: Some(away.0.clone()), is_part: true, keep_data: true, ..RunOptions::default() };
     let args = RunArgs { scenario: Some(drill.scenario.to_string()), run, ..RunArgs::default() };
     let common = Common { seed: Some(seed), out: None, quiet: true, ..common.clone() };
     if run::run_silently(drill.scenario, &args, &common)?.exit != exit::OK {

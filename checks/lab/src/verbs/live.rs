@@ -57,8 +57,7 @@ pub fn soak(args: &SoakArgs, common: &Common, console: &Console) -> Result<u8, F
     let load = Load { clients: *clients, keys: *keys, rate: Some(*rate), ..Load::default() };
     let scenario = scenario::soak(seed, *lasts, *nodes, load);
     let options = format!("--nodes {nodes} --clients {clients} --keys {keys} --rate {rate}");
-    let where_to = if *on == On::Sim { " --on sim" } else { "" };
-    let command = format!("lab soak --for {}s {options}{where_to}", lasts.as_secs());
+    let command = format!("lab soak --for {}s {options} --on {on}", lasts.as_secs());
     let common = Common { seed: Some(seed), ..common.clone() };
     Start::scenario(*on, command, scenario)?.run(run, &common, console)
 }

@@ -16,7 +16,7 @@ use raftlab_check::overview::{self, Part};
 use raftlab_check::verdict::exit;
 use raftlab_server::program::Flags;
 
-use super::cli::{On, RunArgs};
+use super::cli::RunArgs;
 use super::start::{self, Start};
 use super::{bridged, supervise};
 use crate::cluster::lock::lock;
@@ -41,7 +41,7 @@ pub fn run(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Fai
             "`--jobs` is the number of scenarios that run at the same time: lab run all --jobs 2",
         ));
     }
-    if args.check_determinism && args.on != On::Sim {
+    if args.check_determinism && !args.on.launcher().is_deterministic() {
         return Err(Failure::usage(
             "`--check-determinism` needs the simulator: real processes always differ",
         ));
@@ -80,18 +80,15 @@ pub fn run_silently(name: &str, args: &RunArgs, common: &Common) -> Result<Ended
 /// Scenarios that measure latencies. On real processes, no other scenario runs at the same time.
 const MEASURES: [&str; 2] = ["failover", "reads"];
 
-/// Default number of scenarios that run at the same time on real processes. They mostly wait.
-const LIVE_JOBS: usize = 4;
-
 /// Runs all scenarios, and prints a line for each. The exit code is the first that is not 0.
 fn all(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
     let parent = start::directory(args.run.dir.as_deref().or(common.out.as_deref()), "run-all")?;
     let (began, width) =
         (Instant::now(), library::SCENARIOS.iter().map(|(name, _)| name.len()).max().unwrap_or(0));
     let (together, interrupted) = (RwLock::new(()), supervise::interrupted()?);
-    let parts = Mutex::new(BTreeMap::new());
+    let (parts, launcher) = (Mutex::new(BTreeMap::new()), args.on.launcher());
     let run = |name: &str| {
-        let is_alone = args.on != On::Sim && MEASURES.contains(&name);
+        let is_alone = !launcher.is_deterministic() && MEASURES.contains(&name);
         let _alone = is_alone.then(|| together.write().unwrap_or_else(PoisonError::into_inner));
         let _beside = (!is_alone).then(|| together.read().unwrap_or_else(PoisonError::into_inner));
         if interrupted.load(Ordering::Relaxed) {
@@ -115,7 +112,7 @@ fn all(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Failure
         lock(&parts).insert(place, part);
         (Some(exit), if exit == exit::OK { result } else { verdict })
     };
-    let jobs = args.jobs.map_or_else(|| jobs(args.on), usize::from);
+    let jobs = args.jobs.map_or_else(|| launcher.jobs(), usize::from);
     let (mut worst, mut verdict) =
         (exit::OK, "VERIFIED  every scenario that ran meets its expectations   exit 0".to_string());
     in_order(
@@ -151,15 +148,6 @@ fn all(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Failure
     console.print(&format!("page    {}\n", page.display()));
     console.print(&format!("time    {:.0} s\n", began.elapsed().as_secs_f64()));
     Ok(worst)
-}
-
-/// Returns how many scenarios run at the same time by default.
-fn jobs(on: On) -> usize {
-    match on {
-        On::Sim => std::thread::available_parallelism().map_or(1, usize::from),
-        On::Udp => LIVE_JOBS,
-        On::Etcd | On::Hashicorp => 1,
-    }
 }
 
 /// Does `count` pieces of work, `jobs` of them at the same time, and reports the results in order.

@@ -17,21 +17,18 @@ use super::clean::size;
 use super::cli::{On, RunOptions};
 use super::supervise::{self, Plan};
 use crate::cluster::Cluster;
-use crate::cluster::processes::etcd::Etcd;
-use crate::cluster::processes::hashicorp::{self, Hashicorp};
-use crate::cluster::processes::outside;
 use crate::cluster::recording::{JOURNALS, Samples, Settings};
 use crate::play::end::Ended;
 use crate::run::files::DELETED;
 use crate::run::narrator::Where;
 use crate::run::seed::draw_seed;
-use crate::scenario::{Command, Scenario};
+use crate::scenario::Scenario;
 
 /// Total size of a run's journals in bytes above which they are compressed. A report has every event only if the journals
 /// are small, so those stay as they are.
 const JOURNAL_BYTES_MAX: u64 = 4_000_000;
 
-/// Size in bytes above which the recordings of a successful run on real processes are deleted.
+/// Size in bytes above which the recordings of a successful run are deleted.
 const RUN_BYTES_MAX: u64 = 20_000_000;
 
 /// A run that a command has prepared, but not yet started.
@@ -67,20 +64,7 @@ impl Start {
 
     /// Returns the first fault of the scenario that cannot be injected into the servers, and why. `None` if there is none.
     pub fn lacks(&self) -> Option<String> {
-        let system = match self.on {
-            On::Sim | On::Udp => return None,
-            On::Etcd => "etcd",
-            On::Hashicorp => "hashicorp/raft",
-        };
-        let mut steps = self.scenario.as_ref()?.steps.iter();
-        let fault = steps.find_map(|step| match &step.command {
-            Command::Fault(fault) | Command::Try(fault) => {
-                let why = outside::lacks(fault)?;
-                Some(format!("`{fault}` is not applicable to {system}, because {why}"))
-            }
-            _ => None,
-        });
-        fault.or_else(|| hashicorp::lacks(&self.flags).filter(|_| self.on == On::Hashicorp))
+        self.on.launcher().lacks(self.scenario.as_ref()?, &self.flags)
     }
 
     /// Checks that this machine has everything that the run needs.
@@ -88,12 +72,7 @@ impl Start {
         if let Some(message) = self.lacks() {
             return Err(Failure { exit: exit::INCOMPLETE, message });
         }
-        match self.on {
-            On::Sim | On::Udp => return Ok(()),
-            On::Etcd => drop(Etcd::new(&self.flags)?),
-            On::Hashicorp => drop(Hashicorp::new(&self.flags)?),
-        }
-        self.scenario.as_ref().map_or(Ok(()), outside::check)
+        self.on.launcher().check(self.scenario.as_ref(), &self.flags)
     }
 
     /// Carries out the run from start to end, and prints the result.
@@ -133,8 +112,9 @@ impl Start {
         self.check()?;
         let Start { on, command, name, initial_voters, mut flags, scenario, is_repeated } = self;
         let dir = directory_of(options, common, &name)?;
-        // Simulated runs default to seed 1, for which the scenarios were written. Other runs get a random seed.
-        let seed = common.seed.unwrap_or_else(|| if on == On::Sim { 1 } else { draw_seed() });
+        // The scenarios were written for seed 1. Where a seed cannot repeat a run anyway, a new one tests more.
+        let seed =
+            common.seed.unwrap_or_else(|| if on.launcher().is_deterministic() { 1 } else { draw_seed() });
         let command = command + &typed(options);
         let rerun = format!("{command} --seed {seed}");
         flags.extend(options.flags.iter().cloned());
@@ -145,25 +125,22 @@ impl Start {
         let settings = Settings { command, seed, initial_voters, flags, is_recorded, samples, scenario };
         let plan = Plan { on, dir: dir.clone(), settings, greeting };
         let ended = if is_repeated { supervise::run_twice(plan, to) } else { supervise::run(plan, to) };
-        if !on.is_foreign() {
-            compress_journals(&dir.join(JOURNALS));
-        }
-        if on != On::Sim {
-            let is_good = ended.as_ref().is_ok_and(|ended| ended.exit == exit::OK);
-            let is_kept = options.keep_data || !(is_good || options.is_scraped);
-            tidy(&dir, is_kept);
-            if !is_kept && !options.is_scraped && !shows_violation && size(&dir) > RUN_BYTES_MAX {
-                // Ignore errors: the files then only take more disk space.
-                let _ = delete_recordings(&dir);
-            }
+        compress_journals(&dir.join(JOURNALS));
+        let is_good = ended.as_ref().is_ok_and(|ended| ended.exit == exit::OK);
+        let is_kept = options.keep_data || !(is_good || options.is_scraped);
+        tidy(&dir, is_kept);
+        if !is_kept && !options.is_scraped && !shows_violation && size(&dir) > RUN_BYTES_MAX {
+            // Ignore errors: the files then only take more disk space.
+            let _ = delete_recordings(&dir);
         }
         Ok((ended?, rerun))
     }
 }
 
-/// Compresses the journals of a long run.
+/// Compresses the journals of a long run. Files of other systems stay as they are.
 fn compress_journals(dir: &Path) {
     let files = fs::read_dir(dir).into_iter().flatten().flatten();
+    let files = files.filter(|file| file.file_name().to_string_lossy().ends_with(journal::SUFFIX));
     let files: Vec<_> = files.filter_map(|file| Some((file.path(), file.metadata().ok()?.len()))).collect();
     if files.iter().map(|(_, bytes)| bytes).sum::<u64>() > JOURNAL_BYTES_MAX {
         // Ignore errors: the files then only take more disk space.

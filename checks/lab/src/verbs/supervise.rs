@@ -22,18 +22,10 @@ use tokio::sync::{mpsc, watch};
 use super::cli::On;
 use super::control::{self, ControlContext, SOCKET};
 use crate::cluster::Cluster;
-use crate::cluster::backend::Backend;
-use crate::cluster::processes::Processes;
-use crate::cluster::processes::etcd::Etcd;
-use crate::cluster::processes::hashicorp::Hashicorp;
-use crate::cluster::processes::node::Node;
-use crate::cluster::processes::system::System;
-use crate::cluster::recording::{JOURNALS, Recording, Settings};
-use crate::cluster::simulated::{self, Simulated};
+use crate::cluster::recording::{JOURNALS, Settings};
 use crate::play::end::{self, Ended};
 use crate::play::{self, Progress};
-use crate::run::clock::Clock;
-use crate::run::narrator::{Narrator, Where};
+use crate::run::narrator::Where;
 
 /// Timeout for the election of the first leader.
 pub const FOUNDED_WITHIN: Duration = Duration::from_secs(20);
@@ -66,11 +58,9 @@ pub fn run(plan: Plan, to: Where) -> Result<Ended, Failure> {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
     let runtime = runtime.map_err(|error| Failure::io(format!("starting threads: {error}")))?;
     runtime.block_on(async {
-        // A simulated run is over before another command could control it.
-        let listener = match plan.on {
-            On::Sim => None,
-            On::Udp | On::Etcd | On::Hashicorp => Some(control::listen(&plan.dir).await?),
-        };
+        // Other commands control a run through a socket, which would make a deterministic run differ.
+        let is_controlled = !plan.on.launcher().is_deterministic();
+        let listener = if is_controlled { Some(control::listen(&plan.dir).await?) } else { None };
         supervise(plan, to, listener).await
     })
 }
@@ -127,41 +117,14 @@ fn contents(run: &Path, name: &Path) -> Option<Vec<u8>> {
     Some([first].into_iter().chain(others).collect::<Vec<_>>().join("\0").into_bytes())
 }
 
-/// Creates the cluster of a run, in the simulator or with real processes. Code that uses the cluster need not know
-/// which.
+/// Creates the cluster of a run. Its servers are not running yet.
 ///
 /// # Errors
 ///
 /// If the flags of the servers are invalid, or a file cannot be created.
 pub fn cluster(plan: &Plan, to: Where) -> Result<Cluster, Failure> {
-    let (dir, settings) = (&plan.dir, plan.settings.clone());
-    let (run, backend): (_, Box<dyn Backend>) = match plan.on {
-        On::Sim => {
-            let (world, clock) = simulated::world(&settings, dir)?;
-            let run = Arc::new(Recording::create(dir, settings, Narrator::new(to, clock))?);
-            (Arc::clone(&run), Box::new(Simulated::new(run, world)))
-        }
-        On::Udp => {
-            let run = Arc::new(Recording::create(dir, settings, Narrator::new(to, Clock::Machine))?);
-            (Arc::clone(&run), Box::new(Arc::new(Processes::new(run, Node::default())?)))
-        }
-        On::Etcd => foreign(plan, to, Etcd::new(&settings.flags)?)?,
-        On::Hashicorp => foreign(plan, to, Hashicorp::new(&settings.flags)?)?,
-    };
+    let (run, backend) = plan.on.launcher().launch(&plan.dir, plan.settings.clone(), to)?;
     Cluster::new(run, backend)
-}
-
-/// Returns the recording and the backend for servers of another system.
-fn foreign<S: System>(
-    plan: &Plan,
-    to: Where,
-    system: S,
-) -> Result<(Arc<Recording>, Box<dyn Backend>), Failure> {
-    let narrator = Narrator::new(to, Clock::Machine);
-    let run = Arc::new(Recording::create(&plan.dir, plan.settings.clone(), narrator)?);
-    let processes = Arc::new(Processes::new(Arc::clone(&run), system)?);
-    processes.set_flags(&run.settings.flags)?;
-    Ok((run, Box::new(processes)))
 }
 
 async fn supervise(plan: Plan, to: Where, listener: Option<UnixListener>) -> Result<Ended, Failure> {

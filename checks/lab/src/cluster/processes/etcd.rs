@@ -35,7 +35,7 @@ use crate::cluster::lock::lock;
 use crate::cluster::recording::JOURNALS;
 use crate::run::clock::Moment;
 use crate::run::metrics::{self, Labels};
-use crate::scenario::{Expected, Injection, Proposal};
+use crate::scenario::{Expected, Injection, Proposal, Scenario};
 
 /// Time in which a server notices that the others have stopped.
 const NOTICES_WITHIN: Duration = Duration::from_millis(300);
@@ -112,13 +112,18 @@ struct EtcdMember {
     is_learner: bool,
 }
 
-impl Etcd {
-    /// Finds the etcd executable that the flags choose.
-    ///
-    /// # Errors
-    ///
-    /// If it does not start. The message says how to install it.
-    pub fn new(flags: &[String]) -> Result<Etcd, Failure> {
+impl System for Etcd {
+    type Client = EtcdClient;
+
+    const NAME: &'static str = "etcd";
+
+    const LOG_DIR: &'static str = "member/wal";
+
+    const HAS_SESSIONS: bool = false;
+
+    const ADDS_BEFORE_START: bool = true;
+
+    fn new(flags: &[String]) -> Result<Etcd, Failure> {
         let program = program(flags);
         let output = |argument: &str| {
             let output = Command::new(&program).arg(argument).output().map_err(|error| {
@@ -144,18 +149,14 @@ impl Etcd {
             reported: Mutex::default(),
         })
     }
-}
 
-impl System for Etcd {
-    type Client = EtcdClient;
+    fn lacks(scenario: &Scenario, _: &[String]) -> Option<String> {
+        outside::lacks(scenario, "etcd")
+    }
 
-    const NAME: &'static str = "etcd";
-
-    const LOG_DIR: &'static str = "member/wal";
-
-    const HAS_SESSIONS: bool = false;
-
-    const ADDS_BEFORE_START: bool = true;
+    fn check(scenario: &Scenario) -> Result<(), Failure> {
+        outside::check(scenario)
+    }
 
     fn version(&self) -> Option<String> {
         Some(self.version.clone())

@@ -23,7 +23,7 @@ use super::system::{Answer, System};
 use super::{Processes, Server, follow, node, outside, tied};
 use crate::cluster::lock::lock;
 use crate::cluster::recording::JOURNALS;
-use crate::scenario::{Expected, Injection, Proposal};
+use crate::scenario::{Expected, Injection, Proposal, Scenario};
 
 /// Flag with the path of the server's executable. It is not passed on to the server.
 pub const PROGRAM: &str = "--hashicorp";
@@ -39,13 +39,15 @@ pub struct Hashicorp {
     reported: Mutex<BTreeSet<(NodeId, &'static str)>>,
 }
 
-impl Hashicorp {
+impl System for Hashicorp {
+    type Client = Client;
+
+    const NAME: &'static str = "hashicorp";
+
+    const LOG_DIR: &'static str = "";
+
     /// Finds the program that the flags choose. By default, builds it, unless it was built before.
-    ///
-    /// # Errors
-    ///
-    /// If it cannot be built, or does not start. The message says what to install.
-    pub fn new(flags: &[String]) -> Result<Hashicorp, Failure> {
+    fn new(flags: &[String]) -> Result<Hashicorp, Failure> {
         let chosen = pairs(flags).into_iter().rfind(|(flag, _)| *flag == PROGRAM);
         let program = match chosen {
             Some((_, path)) => path.to_string(),
@@ -59,14 +61,14 @@ impl Hashicorp {
         }
         Ok(Hashicorp { program, version, listens: Mutex::default(), reported: Mutex::default() })
     }
-}
 
-impl System for Hashicorp {
-    type Client = Client;
+    fn lacks(scenario: &Scenario, flags: &[String]) -> Option<String> {
+        outside::lacks(scenario, "hashicorp/raft").or_else(|| lacks_setting(flags))
+    }
 
-    const NAME: &'static str = "hashicorp";
-
-    const LOG_DIR: &'static str = "";
+    fn check(scenario: &Scenario) -> Result<(), Failure> {
+        outside::check(scenario)
+    }
 
     fn version(&self) -> Option<String> {
         Some(self.version.clone())
@@ -191,7 +193,7 @@ impl System for Hashicorp {
 }
 
 /// Returns why hashicorp/raft cannot have a setting, if a flag asks for one.
-pub fn lacks(flags: &[String]) -> Option<String> {
+fn lacks_setting(flags: &[String]) -> Option<String> {
     let pairs = pairs(flags);
     let has_pre_vote = pairs.contains(&("--pre-vote", "true"));
     // A chosen program may be newer than 1.7.0, which added pre-vote.

@@ -54,6 +54,13 @@ impl System for Node {
 
     const LOG_DIR: &'static str = "log";
 
+    // These servers mostly wait.
+    const JOBS: usize = 4;
+
+    fn new(_: &[String]) -> Result<Node, Failure> {
+        Ok(Node::default())
+    }
+
     fn arguments(processes: &Processes<Node>, name: NodeId, server: &Server) -> Result<Vec<String>, Failure> {
         let run = &processes.run;
         let mut peers = Peers::default();

@@ -99,8 +99,16 @@ impl Injector {
     }
 }
 
+/// Returns the first fault of a scenario that cannot be injected into `system` from outside, and why.
+pub fn lacks(scenario: &Scenario, system: &str) -> Option<String> {
+    scenario.steps.iter().find_map(|step| {
+        let (Command::Fault(fault) | Command::Try(fault)) = &step.command else { return None };
+        Some(format!("`{fault}` is not applicable to {system}, because {}", why_impossible(fault)?))
+    })
+}
+
 /// Returns why a fault is impossible for a server that does not inject it itself.
-pub fn lacks(fault: &Fault) -> Option<&'static str> {
+fn why_impossible(fault: &Fault) -> Option<&'static str> {
     Some(match fault {
         Fault::CutPower(_) => "its process shares this machine, so everything that it wrote would survive",
         Fault::Skew { .. } | Fault::Jump { .. } => "its clock is that of this machine",

@@ -14,7 +14,7 @@ use raftlab_judge::history::Outcome;
 use raftlab_node::api::StatusDocument;
 
 use super::{Processes, Server};
-use crate::scenario::{Expected, Injection, Proposal};
+use crate::scenario::{Expected, Injection, Proposal, Scenario};
 
 /// Outcome of a request, and why it failed or why its outcome is unknown.
 pub type Answer = (Outcome, Option<String>);
@@ -35,6 +35,30 @@ pub trait System: fmt::Debug + Send + Sync + Sized + 'static {
 
     /// True if a server must be a member of the cluster before its first start.
     const ADDS_BEFORE_START: bool = false;
+
+    /// Number of clusters that can run on one machine at the same time.
+    const JOBS: usize = 1;
+
+    /// Finds the program that the flags choose.
+    ///
+    /// # Errors
+    ///
+    /// If it is missing, or does not start. The message says how to install it.
+    fn new(flags: &[String]) -> Result<Self, Failure>;
+
+    /// Returns the first fault or flag of a scenario that this system cannot have, and why.
+    fn lacks(_: &Scenario, _flags: &[String]) -> Option<String> {
+        None
+    }
+
+    /// Checks that this machine can inject the faults of a scenario.
+    ///
+    /// # Errors
+    ///
+    /// If a program or a permission is missing. The message says how to get it.
+    fn check(_: &Scenario) -> Result<(), Failure> {
+        Ok(())
+    }
 
     /// Returns the name and the version of a system that writes no journals. `None` for raftlab's own servers.
     fn version(&self) -> Option<String> {

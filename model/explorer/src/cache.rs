@@ -48,6 +48,9 @@ pub(crate) struct ThreadCache<'m> {
     /// Cells after receiving a bundle of messages. An entry contains the old cell and the bundle (as one key), the
     /// number of the new cell, and its contribution to the fingerprint of a state.
     added: Box<[(u64, u32, u64)]>,
+    /// Results of [`Machine::is_redundant`]. An entry contains the number of the messages (upper half), the number of
+    /// the receiver's cell (lower half), and the result in the highest bit.
+    redundant: Box<[u64]>,
     after_effect: Box<[CachedGlobal]>,
 }
 
@@ -91,7 +94,8 @@ impl<'m> ThreadCache<'m> {
     pub fn new(machine: Machine<'m>) -> Self {
         let (cells, added) = (vec![CachedCell::NONE; CELLS.0].into(), vec![(u64::MAX, 0, 0); ADDED.0].into());
         let none = CachedGlobal { key: u64::MAX, global: NOT_AFFORDABLE, findings: 0, fingerprint: 0 };
-        ThreadCache { machine, cells, added, after_effect: vec![none; EFFECTS].into() }
+        let redundant = vec![u64::MAX; ADDED.0].into();
+        ThreadCache { machine, cells, added, redundant, after_effect: vec![none; EFFECTS].into() }
     }
 
     /// Grows the cache with the number of cells in the model's tables, up to its maximum. Growing empties it.
@@ -103,11 +107,15 @@ impl<'m> ThreadCache<'m> {
         }
         if self.added.len() < 2 * places(CELLS).min(ADDED.1) {
             self.added = vec![(u64::MAX, 0, 0); (2 * places(CELLS)).clamp(ADDED.0, ADDED.1)].into();
+            self.redundant = vec![u64::MAX; self.added.len()].into();
         }
     }
 
     pub fn bytes(&self) -> usize {
-        size_of_val(&*self.cells) + size_of_val(&*self.added) + size_of_val(&*self.after_effect)
+        size_of_val(&*self.cells)
+            + size_of_val(&*self.added)
+            + size_of_val(&*self.redundant)
+            + size_of_val(&*self.after_effect)
     }
 
     /// Returns the cell (actor state and inbox) with this number. Computes its steps if no thread has done so yet.
@@ -143,12 +151,35 @@ impl<'m> ThreadCache<'m> {
     pub fn add(&mut self, cell: u32, bundle: u32) -> (u32, u64) {
         let key = u64::from(cell) << 32 | u64::from(bundle);
         let slot = slot_hash(key) & (self.added.len() - 1);
-        let known = &mut self.added[slot];
-        if known.0 != key {
-            let cell = self.machine.add(cell, bundle);
-            *known = (key, cell, self.machine.cells.get(cell).fingerprint);
+        if self.added[slot].0 != key {
+            self.added[slot] = self.fetch_added(key, cell, bundle);
         }
-        (known.1, known.2)
+        (self.added[slot].1, self.added[slot].2)
+    }
+
+    #[cold]
+    fn fetch_added(&self, key: u64, cell: u32, bundle: u32) -> (u64, u32, u64) {
+        let cell = self.machine.add(cell, bundle);
+        (key, cell, self.machine.cells.get(cell).fingerprint)
+    }
+
+    /// Returns whether the send-only steps of a cell change nothing in `state`, because all their messages are
+    /// already in flight. `send_only` is the number from the row.
+    #[inline]
+    pub fn is_send_only_redundant(&mut self, state: &[u32], send_only: u32) -> bool {
+        const YES: u64 = 1 << 63;
+        let machine = self.machine;
+        machine.tables.send_only.get(send_only).iter().all(|send| {
+            let cell = state[send.to as usize];
+            let key = u64::from(send_only) << 32 | u64::from(cell);
+            let slot = slot_hash(key) & (self.redundant.len() - 1);
+            let known = &mut self.redundant[slot];
+            if *known & !YES != key {
+                *known =
+                    if machine.is_redundant(machine.cells.get(cell), &send.mask) { key | YES } else { key };
+            }
+            *known & YES != 0
+        })
     }
 
     /// Returns the global state after `effect`, or `None` if a budget is used up.

@@ -57,7 +57,11 @@ impl<T: Default> Chunks<T> {
     /// # Panics
     ///
     /// Panics if the chunk was never allocated, or was dropped.
-    #[inline]
+    #[expect(
+        clippy::inline_always,
+        reason = "the compiler otherwise makes this a call, several times for each step"
+    )]
+    #[inline(always)]
     pub fn get(&self, at: u32) -> &T {
         let (chunk, place, _) = locate(at);
         &self.homes[chunk].get().expect("an allocated chunk")[place]

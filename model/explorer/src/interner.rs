@@ -54,7 +54,11 @@ impl<T> Interner<T> {
         (number, true)
     }
 
-    #[inline]
+    #[expect(
+        clippy::inline_always,
+        reason = "the compiler otherwise makes this a call, several times for each step"
+    )]
+    #[inline(always)]
     fn item(&self, number: u32) -> &(u128, T) {
         self.items.get(number).get().expect("an assigned number")
     }

@@ -4,6 +4,8 @@
 //! computed with a few additions. Candidates are collected, and looked up in batches. Both for cells and for
 //! candidates, memory is touched for the whole batch first, so that cache misses overlap instead of adding up.
 
+use std::collections::HashMap;
+use std::hash::BuildHasherDefault;
 use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
@@ -15,6 +17,7 @@ use crate::candidate::{Candidate, LastStep, StepId};
 use crate::error::Error;
 use crate::fingerprint::{OrbitFingerprints, table_key};
 use crate::global::lock;
+use crate::interner::MixHasher;
 use crate::judge::Judge;
 use crate::known::{Known, word_count};
 use crate::machine::{Machine, ReactionResult, Step, panic_message};
@@ -78,6 +81,8 @@ pub(crate) struct Worker<'m, const W: usize> {
     orbit: OrbitFingerprints,
     /// Number of times that the action counts of each `Summary` still have to be added to the statistics.
     visits: Vec<u64>,
+    /// Visits of summaries that depend on the budgets left, by summary and global state.
+    special_visits: HashMap<u64, SpecialVisits, BuildHasherDefault<MixHasher>>,
     pub tally: Tally,
     /// Step in this level that violates or reaches each property. Of several, the one with the lowest fingerprint.
     pub found: Vec<Option<LastStep>>,
@@ -95,6 +100,15 @@ impl<const W: usize> Level<'_, W> {
     }
 }
 
+/// Number of expanded states that have one summary and one global state in common.
+struct SpecialVisits {
+    summary: u32,
+    global: u32,
+    count: u64,
+    /// Reaction in which the actor's code panics in these states.
+    panic: Option<u32>,
+}
+
 impl<'m, const W: usize> Worker<'m, W> {
     pub fn new(machine: Machine<'m>) -> Self {
         Worker {
@@ -105,6 +119,7 @@ impl<'m, const W: usize> Worker<'m, W> {
             judge: Judge::new(machine),
             orbit: OrbitFingerprints::new(machine),
             visits: Vec::new(),
+            special_visits: HashMap::default(),
             tally: Tally::new(machine.kinds.len()),
             found: vec![None; machine.properties.names.len()],
             panic: None,
@@ -243,12 +258,12 @@ impl<'m, const W: usize> Worker<'m, W> {
             && cells.iter().filter(|cell| cell.is_crashed()).count() < machine.max_crashes;
         for (actor, cell) in cells.iter().enumerate() {
             if cell.is_special() {
-                self.count_special(machine, &from, actor, cell.summary());
+                self.visit_special(machine, &from, actor, cell.summary());
             } else {
                 self.visit(cell.summary());
             }
             let mut steps = cell.steps;
-            if cell.has_send_only() && machine.is_send_only_redundant(state, cell.send_only) {
+            if cell.has_send_only() && self.cache.is_send_only_redundant(state, cell.send_only) {
                 self.tally.generated += (steps.len() - cell.send_only_from as usize) as u64;
                 steps = &steps[..cell.send_only_from as usize];
             }
@@ -291,15 +306,22 @@ impl<'m, const W: usize> Worker<'m, W> {
                 self.tally.count(level.machine.summaries.get(number), visits, |_| true);
             }
         }
+        for (_, SpecialVisits { summary, global, count, .. }) in self.special_visits.drain() {
+            let affords = |cause| level.machine.code.affords(global, cause);
+            self.tally.count(level.machine.summaries.get(summary), count, affords);
+        }
         level.generated.fetch_add(std::mem::take(&mut self.tally.generated), Ordering::Relaxed);
     }
 
-    /// Counts the actor's actions, given the budgets left in state `from`. Records a panic if one of them panics.
-    #[cold]
-    fn count_special(&mut self, machine: Machine, from: &Source<W>, actor: usize, summary: u32) {
+    /// Counts a visit of a summary that depends on the budgets left in state `from`. Records a panic if one of the
+    /// actor's actions panics.
+    fn visit_special(&mut self, machine: Machine, from: &Source<W>, actor: usize, summary: u32) {
         let global = from.state[machine.actors];
-        self.tally.count(machine.summaries.get(summary), 1, |cause| machine.code.affords(global, cause));
-        let Some(panic) = machine.panic(summary, global) else { return };
+        let first = || SpecialVisits { summary, global, count: 0, panic: machine.panic(summary, global) };
+        let visits =
+            self.special_visits.entry(u64::from(summary) << 32 | u64::from(global)).or_insert_with(first);
+        visits.count += 1;
+        let Some(panic) = visits.panic else { return };
         if let ReactionResult::Panic(message) = &machine.reaction(panic).result {
             let found =
                 LastStep { fingerprint: from.fingerprint, parent: from.at, via: StepId::panic(actor) };

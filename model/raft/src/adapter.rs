@@ -550,7 +550,7 @@ impl Step<'_> {
         let committed = self.server.raft.commit();
         let config = Arc::clone(&self.actor.restart_config);
         let (raft, effects) = Raft::recover(config, self.server.disk.clone());
-        let step = CoreStep { before: None, input: None, raft: &raft, effects: &effects };
+        let step = CoreStep::new(None, &raft, &effects);
         self.broken = property::broken_interface(self.actor.focus, &step);
         self.server.raft = raft;
         (self.server.writing, self.server.queue) = (None, DiskQueue::default());
@@ -642,7 +642,7 @@ impl Step<'_> {
         let raft = &mut self.server.raft;
         let (before, given) = (raft.clone(), input.clone());
         let effects = raft.step(now, input);
-        let step = CoreStep { before: Some(&before), input: Some(&given), raft, effects: &effects };
+        let step = CoreStep::new(Some((&before, &given)), raft, &effects);
         let broken = property::broken_interface(self.actor.focus, &step);
         self.broken = self.broken.take().or(broken);
         self.carry_out_effects(effects);
@@ -787,6 +787,10 @@ impl ServerActor {
         for (to, message) in done.sent {
             out.send(actor_id(to), message);
         }
+        let is_changed = after != **state;
+        if !is_changed && matches!(event, Event::Deliver { .. }) {
+            return;
+        }
         let (was, now) = (self.armed(state), self.armed(&after));
         let fired = |tick: &Tick| *event == Event::Tick(*tick);
         for tick in now.iter().filter(|tick| !was.contains(tick) || fired(tick)) {
@@ -799,7 +803,7 @@ impl ServerActor {
         if faults != self.faults(state) || matches!(event, Event::Fault(_)) {
             out.choose_random(FAULT, faults);
         }
-        if after != **state {
+        if is_changed {
             *state.to_mut() = after;
         }
     }

@@ -231,7 +231,7 @@ impl Machine<'_> {
 
     /// Returns whether sending the messages in `mask` to `cell` changes nothing, because each is already in its inbox
     /// or will be ignored forever by its actor.
-    #[inline]
+    #[cold]
     pub fn is_redundant(&self, cell: &Cell, mask: &[u32]) -> bool {
         (0..).zip(mask).all(|(at, &word)| {
             let missing = word & !cell.inbox.get(at as usize).copied().unwrap_or(0);

@@ -16,8 +16,8 @@ pub(crate) struct Row {
     pub steps: Box<[Step]>,
     /// Id of the [`Summary`], which counts the actions of this row for the statistics.
     pub summary: u32,
-    /// True if the summary must be evaluated for each state, because it depends on the global state or contains a
-    /// panic. All other summaries are only multiplied by the number of visits.
+    /// True if the summary depends on the global state, or contains a panic. Its visits are then counted for each
+    /// global state separately.
     pub is_special: bool,
     /// Index in `steps` of the first step that only sends messages. These steps can be skipped if all their messages
     /// are already in flight.
@@ -132,13 +132,6 @@ impl<'m> Machine<'m> {
             !summary.panics.is_empty() || summary.no_ops.iter().any(|(_, cause, _)| cause.is_some());
         let summary = self.summaries.intern(content_hash(Domain::Summary, &summary), || summary).0;
         Row { steps: steps.into(), summary, is_special, send_only_from, send_only }
-    }
-
-    /// Returns whether the send-only steps of a cell change nothing in `state`, because all their messages are
-    /// already in flight. `send_only` is the number from the row.
-    pub fn is_send_only_redundant(&self, state: &[u32], send_only: u32) -> bool {
-        let mut send_only = self.send_only.get(send_only).iter();
-        send_only.all(|send| self.is_redundant(self.cells.get(state[send.to as usize]), &send.mask))
     }
 
     /// Collects the messages that these steps send, by receiver. Returns the number of the collection.

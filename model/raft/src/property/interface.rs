@@ -1,8 +1,10 @@
 //! The contract between the core and its host: what the host relies on in every step of the core.
 
-use std::collections::BTreeSet;
+use std::cell::RefCell;
+use std::collections::{BTreeSet, HashSet};
 use std::convert::Infallible;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
 
 use raftlab_core::{
     Answer, AppendResult, Body, Change, Effects, Entry, Index, Input, LeaseState, LogId, Membership, Message,
@@ -24,6 +26,17 @@ pub struct CoreStep<'a> {
     pub raft: &'a Raft,
     /// Effects of the step.
     pub effects: &'a Effects,
+    /// All messages of the step, including those that wait for the disk.
+    sent: Vec<(NodeId, Message)>,
+}
+
+impl<'a> CoreStep<'a> {
+    /// Describes a step. `from` is the core before it and the input, or `None` at the start of a process.
+    pub fn new(from: Option<(&'a Raft, &'a Input)>, raft: &'a Raft, effects: &'a Effects) -> CoreStep<'a> {
+        let (before, input) = from.unzip();
+        let Ok(outbox) = effects.clone().persist(|_| Ok::<(), Infallible>(()));
+        CoreStep { before, input, raft, effects, sent: outbox.messages }
+    }
 }
 
 /// Returns the first property of the contract between core and host that this step violates, considering only `focus`
@@ -100,16 +113,10 @@ pub fn acknowledgements_are_current(step: &CoreStep) -> Verdict {
         Body::InstallSnapshot { .. } => to == from,
         _ => false,
     };
-    if is_current && !is_new && (now != before || released(step.effects).iter().any(repeats)) {
+    if is_current && !is_new && (now != before || step.sent.iter().any(repeats)) {
         return Err(format!("{raft} does not ignore the outdated {message} of {from}"));
     }
     Ok(())
-}
-
-/// Returns all messages of a step.
-fn released(effects: &Effects) -> Vec<(NodeId, Message)> {
-    let Ok(outbox) = effects.clone().persist(|_| Ok::<(), Infallible>(()));
-    outbox.messages
 }
 
 /// Checks that a server replies truly to leaders and candidates, and ignores what no correct leader can send.
@@ -117,7 +124,8 @@ pub fn replies_are_true(step: &CoreStep) -> Verdict {
     replies_truly(step)?;
     replies_to_requests(step)?;
     keeps_promises(step)?;
-    ignores_impossible(step.raft)
+    // A state that the step did not change was checked before.
+    if step.before == Some(step.raft) { Ok(()) } else { ignores_impossible_cached(step.raft) }
 }
 
 /// Checks that a request from an earlier term gets a reply with the current term (§5.1), and that neither such a request
@@ -126,7 +134,7 @@ fn replies_to_requests(step: &CoreStep) -> Verdict {
     let (Some(before), Some(Input::Receive { from, message })) = (step.before, step.input) else {
         return Ok(());
     };
-    let has_replied = released(step.effects).iter().any(|(to, _)| to == from);
+    let has_replied = step.sent.iter().any(|(to, _)| to == from);
     let is_unchanged = step.raft == before;
     let features = before.config().features();
     let protects_leader = match before.role() {
@@ -159,7 +167,7 @@ fn replies_to_requests(step: &CoreStep) -> Verdict {
 fn keeps_promises(step: &CoreStep) -> Verdict {
     let (raft, Some(before)) = (step.raft, step.before) else { return Ok(()) };
     let waits = step.effects.restart.contains(&Timer::LeaderContact);
-    for (_, reply) in released(step.effects) {
+    for (_, reply) in &step.sent {
         let Body::AppendReply { promise, .. } = reply.body else { continue };
         if promise > Span(0) && (!waits || raft.promise() < promise) {
             return Err(format!(
@@ -200,7 +208,9 @@ fn is_request(body: &Body) -> bool {
 /// does not. Also checks that nothing but a request is answered: otherwise two servers could answer each other without
 /// end.
 fn replies_truly(step: &CoreStep) -> Verdict {
-    let Some(Input::Receive { message, .. }) = step.input else { return Ok(()) };
+    let Some(Input::Receive { message, .. }) = step.input.filter(|_| !step.sent.is_empty()) else {
+        return Ok(());
+    };
     let sent: Vec<LogId> = match &message.body {
         Body::AppendEntries { prev, entries, .. } => {
             entries.iter().map(|entry| entry.id).chain([*prev]).collect()
@@ -215,7 +225,7 @@ fn replies_truly(step: &CoreStep) -> Verdict {
     let has = |id: &LogId| id.index < log.base().index || known.contains(id);
     let prev = sent.last().copied().unwrap_or_default();
     let may_match = |id: &&LogId| id.index <= prev.index && id.term <= prev.term;
-    for (_, reply) in released(step.effects) {
+    for (_, reply) in &step.sent {
         let is_true = match reply.body {
             Body::AppendReply { answer: AppendResult::Accepted { matched }, .. } => {
                 sent.iter().any(|id| id.index == matched)
@@ -234,19 +244,36 @@ fn replies_truly(step: &CoreStep) -> Verdict {
     Ok(())
 }
 
+/// Like [`ignores_impossible`], which takes longer than the rest of a step. Many steps lead to the same state, so each
+/// thread remembers the states that have passed.
+fn ignores_impossible_cached(raft: &Raft) -> Verdict {
+    const STATES_MAX: usize = 1 << 13;
+    thread_local!(static PASSED: RefCell<HashSet<Raft>> = RefCell::default());
+    PASSED.with_borrow_mut(|passed| {
+        if !passed.contains(raft) {
+            ignores_impossible(raft)?;
+            if passed.len() == STATES_MAX {
+                passed.clear();
+            }
+            passed.insert(raft.clone());
+        }
+        Ok(())
+    })
+}
+
 /// Checks that the server does not change if it receives a message that no correct leader of its term can send. Such a
 /// message could damage its log for good.
 fn ignores_impossible(raft: &Raft) -> Verdict {
-    for body in impossible(raft) {
-        let message = Message { term: raft.term(), body };
-        let mut after = raft.clone();
-        let input = Input::Receive { from: NodeId(0), message: message.clone() };
-        if let Err(panic) = catch_unwind(AssertUnwindSafe(|| drop(after.step(Time(0), input)))) {
-            return Err(format!("{raft} does not ignore {message}, but panics: {}", panic_message(&*panic)));
-        }
-        if after != *raft {
-            return Err(format!("{raft} does not ignore {message}, and becomes {after}"));
-        }
+    let mut after = raft.clone();
+    for (at, body) in impossible(raft).into_iter().enumerate() {
+        let message = |body| Message { term: raft.term(), body };
+        let input = Input::Receive { from: NodeId(0), message: message(body) };
+        let why = match catch_unwind(AssertUnwindSafe(|| drop(after.step(Time(0), input)))) {
+            Ok(()) if after == *raft => continue,
+            Ok(()) => format!("and becomes {after}"),
+            Err(panic) => format!("but panics: {}", panic_message(&*panic)),
+        };
+        return Err(format!("{raft} does not ignore {}, {why}", message(impossible(raft).swap_remove(at))));
     }
     Ok(())
 }
@@ -259,10 +286,10 @@ fn impossible(raft: &Raft) -> Vec<Body> {
         let entries = id.into_iter().map(|id| Entry { id, payload: Payload::Noop }).collect();
         Body::AppendEntries { prev, entries, commit: Index(0), round: Round::default() }
     };
-    let voters = Membership::of(Voters::new([NodeId(1)]));
+    let voters = Arc::new(Membership::of(Voters::new([NodeId(1)])));
     let chunk = |last, offset, length, bytes| Body::InstallSnapshot {
         last,
-        membership: voters.clone().into(),
+        membership: Arc::clone(&voters),
         offset,
         length,
         data: vec![0; bytes].into(),
@@ -332,7 +359,7 @@ fn answers_truly(step: &CoreStep) -> Verdict {
         },
         (_, Some(Answer::Transferring { to })) => {
             // A leader may step down as soon as it has sent TimeoutNow to its successor.
-            let has_told = released(step.effects).iter().any(|(_, sent)| sent.body == Body::TimeoutNow);
+            let has_told = step.sent.iter().any(|(_, sent)| sent.body == Body::TimeoutNow);
             (has_told || raft.timers().contains(&Timer::Transfer)) && is_other_voter(raft, to)
         }
         (Input::Propose(command), Some(Answer::Proposed(id))) => {

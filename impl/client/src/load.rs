@@ -31,18 +31,21 @@ pub use self::worker::{Mix, Plan, Worker};
 /// Time that requests in progress may still take after a load was stopped.
 pub const STOP_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// When a load on real servers ends, and what its report leaves out. By default, it ends only when it is stopped.
+/// Resolution of tokio's timers, in microseconds.
+const TIMER_TICK_US: u64 = 1000;
+
+/// Duration and warm-up of a load on real servers. By default, it ends only when it is stopped.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Limits {
     /// Duration of the warm-up. Operations that end during it are not in the report.
     pub warm_up: Duration,
-    /// Time after the warm-up during which operations start.
+    /// Time after the warm-up during which operations start. The last ones may take until their own timeout.
     pub duration: Option<Duration>,
     /// Maximum number of operations of each client, including the warm-up.
     pub operations: Option<u64>,
 }
 
-/// A load in progress. If it is dropped, its clients end at once.
+/// A load in progress. If it is dropped, its clients end at once, and their requests in progress are not recorded.
 #[derive(Debug)]
 pub struct Running {
     clients: JoinSet<()>,
@@ -94,6 +97,9 @@ impl Running {
     pub async fn wait(&mut self) -> Report {
         while let Some(ended) = self.clients.join_next().await {
             if let Err(Ok(panic)) = ended.map_err(tokio::task::JoinError::try_into_panic) {
+                // Let the other clients record their requests first.
+                self.stop();
+                while self.clients.join_next().await.is_some() {}
                 std::panic::resume_unwind(panic);
             }
         }
@@ -113,12 +119,15 @@ impl<T: Target> Connected<T> {
     /// Returns `None` if the load is over.
     async fn next(&mut self, ends_at_us: u64) -> Option<(Operation, Option<String>)> {
         let Connected { worker, target, stop } = self;
-        let wait_us = worker.due_at_us()?.min(ends_at_us).saturating_sub(monotonic_micros());
-        if wait_us > 0 {
-            let _ = tokio::time::timeout(Duration::from_micros(wait_us), stop.wait_for(|stop| *stop)).await;
+        let due_at_us = worker.due_at_us()?;
+        let wait_us = due_at_us.min(ends_at_us).saturating_sub(monotonic_micros());
+        // A timer fires up to one tick late. Sending that much early instead keeps even high rates exact.
+        if wait_us > TIMER_TICK_US {
+            let wait = Duration::from_micros(wait_us - TIMER_TICK_US);
+            let _ = tokio::time::timeout(wait, stop.wait_for(|stop| *stop)).await;
         }
         let now_us = monotonic_micros();
-        if *stop.borrow() || now_us >= ends_at_us {
+        if *stop.borrow() || now_us.max(due_at_us) >= ends_at_us {
             return None;
         }
         let (key, action) = worker.begin(now_us);

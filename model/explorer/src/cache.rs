@@ -48,8 +48,8 @@ pub(crate) struct ThreadCache<'m> {
     /// Cells after receiving a bundle of messages. An entry contains the old cell and the bundle (as one key), the
     /// number of the new cell, and its contribution to the fingerprint of a state.
     added: Box<[(u64, u32, u64)]>,
-    /// Results of [`Machine::is_redundant`]. An entry contains the number of the messages (upper half), the number of
-    /// the receiver's cell (lower half), and the result in the highest bit.
+    /// Results of [`Machine::is_redundant`]. An entry contains the row's `send_only` id (upper half), the receiver's
+    /// cell (lower half), and the result in the highest bit. The cell also tells which actor the receiver is.
     redundant: Box<[u64]>,
     after_effect: Box<[CachedGlobal]>,
 }

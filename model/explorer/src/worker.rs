@@ -100,6 +100,9 @@ impl<const W: usize> Level<'_, W> {
     }
 }
 
+/// Number of entries in a thread's `special_visits` above which they are added to the statistics, to limit memory.
+const SPECIAL_VISITS_MAX: usize = 1 << 12;
+
 /// Number of expanded states that have one summary and one global state in common.
 struct SpecialVisits {
     summary: u32,
@@ -211,6 +214,9 @@ impl<'m, const W: usize> Worker<'m, W> {
             }
             if at < unit.end {
                 lock(&level.left).push(at..unit.end);
+            }
+            if self.special_visits.len() > SPECIAL_VISITS_MAX {
+                self.count_visits(level);
             }
             if let Some(partition) = level.partition {
                 self.wait_for_answers(level, partition);

@@ -80,8 +80,15 @@ impl Target for Connection {
     async fn operate(&mut self, key: &str, action: &Action) -> Result<Outcome, Failure> {
         let Connection(etcd, server) = self;
         let reason = |status: tonic::Status| {
-            let error = status.to_string();
-            Reason::ErrorResponse { server: *server, code: Code::Unknown, error, leader: None }
+            let code = match status.code() {
+                tonic::Code::DeadlineExceeded => Code::TimedOut,
+                tonic::Code::ResourceExhausted => Code::Busy,
+                tonic::Code::Unavailable => {
+                    return Reason::ConnectionLost { server: *server, error: status.to_string() };
+                }
+                _ => Code::Unknown,
+            };
+            Reason::ErrorResponse { server: *server, code, error: status.to_string(), leader: None }
         };
         match action {
             Action::Put(value) => {
@@ -157,8 +164,12 @@ async fn drive(flags: &Flags) -> Result<(), Box<dyn std::error::Error>> {
         }
     };
     let report = running.wait().await;
-    let (operation, latencies) =
-        if flags.read_percent == 0 { ("put", &report.writes) } else { ("get", &report.reads) };
+    // In a mix, the throughput includes the writes, and the latencies are those of the reads.
+    let (operation, latencies) = match flags.read_percent {
+        0 => ("put", &report.writes),
+        1..100 => ("mix", &report.reads),
+        _ => ("get", &report.reads),
+    };
     println!(
         "{}",
         json!({

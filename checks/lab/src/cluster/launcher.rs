@@ -1,4 +1,4 @@
-//! What can be known about a kind of [`Backend`] before a run starts, and how to create one.
+//! Creates a [`Backend`], and checks its requirements before a run starts.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ pub trait Launcher: Sync {
     fn jobs(&self) -> usize;
 
     /// Returns why these servers cannot run a scenario with these flags. `None` if they can.
-    fn lacks(&self, _: &Scenario, _flags: &[String]) -> Option<String> {
+    fn why_unsupported(&self, _: &Scenario, _flags: &[String]) -> Option<String> {
         None
     }
 
@@ -32,7 +32,7 @@ pub trait Launcher: Sync {
     /// # Errors
     ///
     /// If a program or a permission is missing. The message says how to get it.
-    fn check(&self, _: Option<&Scenario>, _flags: &[String]) -> Result<(), Failure> {
+    fn check_machine(&self, _: Option<&Scenario>, _flags: &[String]) -> Result<(), Failure> {
         Ok(())
     }
 

@@ -192,13 +192,13 @@ impl<S: System> Launcher for Live<S> {
         S::JOBS
     }
 
-    fn lacks(&self, scenario: &Scenario, flags: &[String]) -> Option<String> {
-        S::lacks(scenario, flags)
+    fn why_unsupported(&self, scenario: &Scenario, flags: &[String]) -> Option<String> {
+        S::why_unsupported(scenario, flags)
     }
 
-    fn check(&self, scenario: Option<&Scenario>, flags: &[String]) -> Result<(), Failure> {
+    fn check_machine(&self, scenario: Option<&Scenario>, flags: &[String]) -> Result<(), Failure> {
         S::new(flags)?;
-        scenario.map_or(Ok(()), S::check)
+        scenario.map_or(Ok(()), S::check_machine)
     }
 
     fn launch(&self, dir: &Path, settings: Settings, to: Where) -> Result<Launched, Failure> {

@@ -221,8 +221,9 @@ pub fn assignment(args: &AssignmentArgs, common: &Common, console: &Console) -> 
         let missing = |scenario: &&str| !home(&dir, on).join(scenario).exists();
         let mut scenarios = BEHAVIOURS.iter().map(|behaviour| behaviour.scenario);
         scenarios.try_for_each(|scenario| {
-            let is_needed =
-                (scenario == "reads") == measures && missing(&scenario) && lacks(scenario, on)?.is_none();
+            let is_needed = (scenario == "reads") == measures
+                && missing(&scenario)
+                && why_unsupported(scenario, on)?.is_none();
             if is_needed { play(scenario, on, &home(&dir, on).join(scenario), common) } else { Ok(()) }
         })
     };
@@ -258,8 +259,8 @@ fn home(dir: &Path, on: On) -> PathBuf {
 }
 
 /// Returns why a system cannot run a scenario, if so.
-fn lacks(scenario: &str, on: On) -> Result<Option<String>, Failure> {
-    Ok(run::start(scenario, &RunArgs { on, ..RunArgs::default() })?.lacks())
+fn why_unsupported(scenario: &str, on: On) -> Result<Option<String>, Failure> {
+    Ok(run::start(scenario, &RunArgs { on, ..RunArgs::default() })?.why_unsupported())
 }
 
 fn play(scenario: &str, on: On, dir: &Path, common: &Common) -> Result<(), Failure> {
@@ -311,7 +312,7 @@ fn compared(behaviour: &Behaviour, dir: &Path, on: &[On]) -> Result<Part, Failur
     let Behaviour { title, guarantee, shows, scenario, .. } = behaviour;
     let system = |on: &On| {
         let own = home(dir, *on).join(scenario);
-        if let Some(why) = lacks(scenario, *on)? {
+        if let Some(why) = why_unsupported(scenario, *on)? {
             return Ok(Evidence { system: on.to_string(), lines: vec![why], ..Evidence::default() });
         }
         let document: RunDocument = serde_json::from_str(&read(&own.join("run.json"))?)

@@ -99,7 +99,7 @@ pub enum On {
 }
 
 impl On {
-    /// Returns what creates these servers. Everything in which they differ is behind this value.
+    /// Returns the launcher of these servers.
     pub fn launcher(self) -> &'static dyn Launcher {
         match self {
             On::Sim => &Simulator,

@@ -94,7 +94,7 @@ fn all(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Failure
         if interrupted.load(Ordering::Relaxed) {
             return (Some(exit::INCOMPLETE), "not run: interrupted".to_string());
         }
-        if let Ok(Some(why)) = start(name, args).map(|start| start.lacks()) {
+        if let Ok(Some(why)) = start(name, args).map(|start| start.why_unsupported()) {
             return (None, why);
         }
         let mut args = args.clone();

@@ -63,16 +63,16 @@ impl Start {
     }
 
     /// Returns the first fault of the scenario that cannot be injected into the servers, and why. `None` if there is none.
-    pub fn lacks(&self) -> Option<String> {
-        self.on.launcher().lacks(self.scenario.as_ref()?, &self.flags)
+    pub fn why_unsupported(&self) -> Option<String> {
+        self.on.launcher().why_unsupported(self.scenario.as_ref()?, &self.flags)
     }
 
     /// Checks that this machine has everything that the run needs.
     pub(super) fn check(&self) -> Result<(), Failure> {
-        if let Some(message) = self.lacks() {
+        if let Some(message) = self.why_unsupported() {
             return Err(Failure { exit: exit::INCOMPLETE, message });
         }
-        self.on.launcher().check(self.scenario.as_ref(), &self.flags)
+        self.on.launcher().check_machine(self.scenario.as_ref(), &self.flags)
     }
 
     /// Carries out the run from start to end, and prints the result.
@@ -81,7 +81,7 @@ impl Start {
     ///
     /// If the cluster does not start, or a file cannot be written.
     pub fn run(self, options: &RunOptions, common: &Common, console: &Console) -> Result<u8, Failure> {
-        if let Some(why) = self.lacks() {
+        if let Some(why) = self.why_unsupported() {
             let exit = exit::INCOMPLETE;
             console.print(&fit(&format!("VERDICT INCOMPLETE  {why}   exit {exit}\n")));
             return Ok(exit);
@@ -112,7 +112,7 @@ impl Start {
         self.check()?;
         let Start { on, command, name, initial_voters, mut flags, scenario, is_repeated } = self;
         let dir = directory_of(options, common, &name)?;
-        // The scenarios were written for seed 1. Where a seed cannot repeat a run anyway, a new one tests more.
+        // The scenarios were written for seed 1. Runs that cannot be repeated exactly get a random seed.
         let seed =
             common.seed.unwrap_or_else(|| if on.launcher().is_deterministic() { 1 } else { draw_seed() });
         let command = command + &typed(options);

@@ -183,7 +183,12 @@ fn errors_name_the_mistake_and_suggest_a_correction() {
     check(
         &["up", "--nodes", "1", "--", "--election-timeout", "1ms"],
         2,
-        "n1 ended during its start (exit 2): the election timeout",
+        "error: the election timeout (1 ms) must be longer",
+    );
+    check(
+        &["up", "--nodes", "1", "--", "--wal-dir", "/dev/null/log"],
+        74,
+        "n1 ended during its start (exit 74): cannot use /dev/null/log",
     );
 }
 

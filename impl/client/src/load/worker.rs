@@ -16,7 +16,7 @@ const CAS_PERCENT: u64 = 25;
 /// Percentage of writes that are a delete, in [`Mix::All`].
 const DELETE_PERCENT: u64 = 10;
 
-/// What the clients of a load send. The same plan gives each client the same keys, and the same kinds of operations.
+/// Parameters of a load. The same plan gives each client the same keys, and the same kinds of operations.
 #[derive(Clone, Debug)]
 pub struct Plan {
     /// Numbers of the clients.
@@ -29,7 +29,8 @@ pub struct Plan {
     pub reads: (u32, u32),
     /// Kinds of writes.
     pub mix: Mix,
-    /// Maximum number of requests per second of all clients together; unlimited if absent.
+    /// Maximum number of requests per second of all clients together; unlimited if absent or 0. With a limit, each
+    /// client also waits before its first request.
     pub rate: Option<u32>,
     /// Seed for keys and operations. It is part of every value, so a second load on the same cluster needs another
     /// seed, or other numbers for its clients.
@@ -39,7 +40,7 @@ pub struct Plan {
 /// Kinds of writes in a load.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mix {
-    /// Only puts, to measure speed. All keys have the same length, and so do all values.
+    /// Only puts, to measure speed. Keys and values are padded to a fixed length.
     Puts {
         /// Size of a value, in bytes. A value is longer if the part that makes it unique needs more.
         value_bytes: usize,
@@ -84,7 +85,7 @@ impl Worker {
         let mut rng = ChaCha8Rng::seed_from_u64(plan.seed);
         rng.set_stream(id);
         let (mut interval_us, mut due_at_us) = (0, now_us);
-        if let Some(rate) = plan.rate {
+        if let Some(rate @ 1..) = plan.rate {
             let clients = float(plan.clients.end - plan.clients.start);
             let interval = Duration::from_secs_f64(clients / f64::from(rate));
             // A random delay keeps the clients from sending all at once.

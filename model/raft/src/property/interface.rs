@@ -124,8 +124,9 @@ pub fn replies_are_true(step: &CoreStep) -> Verdict {
     replies_truly(step)?;
     replies_to_requests(step)?;
     keeps_promises(step)?;
-    // A state that the step did not change was checked before.
-    if step.before == Some(step.raft) { Ok(()) } else { ignores_impossible_cached(step.raft) }
+    // Most steps deliver a message that changes nothing. The step that led to this state has already checked it.
+    let is_ignored = matches!(step.input, Some(Input::Receive { .. })) && step.before == Some(step.raft);
+    if is_ignored { Ok(()) } else { ignores_impossible_cached(step.raft) }
 }
 
 /// Checks that a request from an earlier term gets a reply with the current term (§5.1), and that neither such a request

@@ -69,6 +69,7 @@ pub fn submit<S: System>(processes: &Arc<Processes<S>>, name: &str, request: Req
 
 /// Starts the clients of a load.
 pub fn start<S: System>(processes: &Arc<Processes<S>>, load: &Load) -> Result<(), Failure> {
+    processes.stops_clients.send_replace(false);
     let (run, tally) = (Arc::clone(&processes.run), Arc::<Mutex<Tally>>::default());
     let plan = run.workload.plan(load);
     let connect = |id| S::client(&processes.endpoints(), options(true, plan.seed.wrapping_add(id)));
@@ -78,8 +79,13 @@ pub fn start<S: System>(processes: &Arc<Processes<S>>, load: &Load) -> Result<()
         run.workload.record(operation);
     };
     let running = load::start(&plan, Limits { duration: load.lasts, ..Limits::default() }, connect, record)?;
-    processes.stops_clients.send_replace(false);
-    tokio::spawn(supervise(Arc::clone(processes), running, tally));
+    let (supervised, run) =
+        (tokio::spawn(supervise(Arc::clone(processes), running, tally)), Arc::clone(&processes.run));
+    tokio::spawn(async move {
+        // End the load even after a panic of a client: otherwise the run would wait for it forever.
+        let _ = supervised.await;
+        run.workload.end_load();
+    });
     Ok(())
 }
 
@@ -103,7 +109,6 @@ async fn supervise<S: System>(processes: Arc<Processes<S>>, mut running: Running
     if !last.is_empty() {
         run.add_second(&last);
     }
-    run.workload.end_load();
 }
 
 /// Returns the outcome of a write.

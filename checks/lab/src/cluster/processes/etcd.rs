@@ -150,12 +150,12 @@ impl System for Etcd {
         })
     }
 
-    fn lacks(scenario: &Scenario, _: &[String]) -> Option<String> {
-        outside::lacks(scenario, "etcd")
+    fn why_unsupported(scenario: &Scenario, _: &[String]) -> Option<String> {
+        outside::why_unsupported(scenario, "etcd")
     }
 
-    fn check(scenario: &Scenario) -> Result<(), Failure> {
-        outside::check(scenario)
+    fn check_machine(scenario: &Scenario) -> Result<(), Failure> {
+        outside::check_machine(scenario)
     }
 
     fn version(&self) -> Option<String> {

@@ -62,12 +62,12 @@ impl System for Hashicorp {
         Ok(Hashicorp { program, version, listens: Mutex::default(), reported: Mutex::default() })
     }
 
-    fn lacks(scenario: &Scenario, flags: &[String]) -> Option<String> {
-        outside::lacks(scenario, "hashicorp/raft").or_else(|| lacks_setting(flags))
+    fn why_unsupported(scenario: &Scenario, flags: &[String]) -> Option<String> {
+        outside::why_unsupported(scenario, "hashicorp/raft").or_else(|| why_flag_unsupported(flags))
     }
 
-    fn check(scenario: &Scenario) -> Result<(), Failure> {
-        outside::check(scenario)
+    fn check_machine(scenario: &Scenario) -> Result<(), Failure> {
+        outside::check_machine(scenario)
     }
 
     fn version(&self) -> Option<String> {
@@ -193,7 +193,7 @@ impl System for Hashicorp {
 }
 
 /// Returns why hashicorp/raft cannot have a setting, if a flag asks for one.
-fn lacks_setting(flags: &[String]) -> Option<String> {
+fn why_flag_unsupported(flags: &[String]) -> Option<String> {
     let pairs = pairs(flags);
     let has_pre_vote = pairs.contains(&("--pre-vote", "true"));
     // A chosen program may be newer than 1.7.0, which added pre-vote.

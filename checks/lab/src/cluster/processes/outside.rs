@@ -100,7 +100,7 @@ impl Injector {
 }
 
 /// Returns the first fault of a scenario that cannot be injected into `system` from outside, and why.
-pub fn lacks(scenario: &Scenario, system: &str) -> Option<String> {
+pub fn why_unsupported(scenario: &Scenario, system: &str) -> Option<String> {
     scenario.steps.iter().find_map(|step| {
         let (Command::Fault(fault) | Command::Try(fault)) = &step.command else { return None };
         Some(format!("`{fault}` is not applicable to {system}, because {}", why_impossible(fault)?))
@@ -129,7 +129,7 @@ fn why_impossible(fault: &Fault) -> Option<&'static str> {
 /// # Errors
 ///
 /// If a program or a permission is missing. The message says how to get it.
-pub fn check(scenario: &Scenario) -> Result<(), Failure> {
+pub fn check_machine(scenario: &Scenario) -> Result<(), Failure> {
     let needs_tracer = |command: &Command| {
         matches!(
             command,

@@ -47,7 +47,7 @@ pub trait System: fmt::Debug + Send + Sync + Sized + 'static {
     fn new(flags: &[String]) -> Result<Self, Failure>;
 
     /// Returns the first fault or flag of a scenario that this system cannot have, and why.
-    fn lacks(_: &Scenario, _flags: &[String]) -> Option<String> {
+    fn why_unsupported(_: &Scenario, _flags: &[String]) -> Option<String> {
         None
     }
 
@@ -56,7 +56,7 @@ pub trait System: fmt::Debug + Send + Sync + Sized + 'static {
     /// # Errors
     ///
     /// If a program or a permission is missing. The message says how to get it.
-    fn check(_: &Scenario) -> Result<(), Failure> {
+    fn check_machine(_: &Scenario) -> Result<(), Failure> {
         Ok(())
     }
 

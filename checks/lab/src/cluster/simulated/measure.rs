@@ -72,6 +72,7 @@ impl Simulated {
         let mut workers = Workers::default();
         workers.add(&mut inner.world, plan, &[]);
         let warm_up = micros(warm_up(measure));
+        // A response in the last microsecond of the warm-up does not count.
         inner.measured = Some((workers, Report::new(inner.world.now().0 + warm_up + 1)));
         inner.works_for(&self.run, leader, warm_up);
         let busy = inner.works_for(&self.run, leader, lasts);

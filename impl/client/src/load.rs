@@ -34,7 +34,7 @@ pub const STOP_TIMEOUT: Duration = Duration::from_millis(500);
 /// Resolution of tokio's timers, in microseconds.
 const TIMER_TICK_US: u64 = 1000;
 
-/// Duration and warm-up of a load on real servers. By default, it ends only when it is stopped.
+/// Duration and warm-up of a load on real servers. By default, a load ends only when it is stopped.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Limits {
     /// Duration of the warm-up. Operations that end during it are not in the report.
@@ -121,7 +121,7 @@ impl<T: Target> Connected<T> {
         let Connected { worker, target, stop } = self;
         let due_at_us = worker.due_at_us()?;
         let wait_us = due_at_us.min(ends_at_us).saturating_sub(monotonic_micros());
-        // A timer fires up to one tick late. Sending that much early instead keeps even high rates exact.
+        // A timer fires up to one tick late. That would lower high rates, so requests are sent a tick early.
         if wait_us > TIMER_TICK_US {
             let wait = Duration::from_micros(wait_us - TIMER_TICK_US);
             let _ = tokio::time::timeout(wait, stop.wait_for(|stop| *stop)).await;

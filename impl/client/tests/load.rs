@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -19,11 +20,14 @@ struct InMemory {
     fails_every: Option<u64>,
     /// True if no request is ever answered.
     hangs: bool,
+    /// Number of requests that all clients have sent.
+    begun: Arc<AtomicUsize>,
     writes: u64,
 }
 
 impl Target for InMemory {
     async fn operate(&mut self, key: &str, action: &Action) -> Result<Outcome, Failure> {
+        self.begun.fetch_add(1, Ordering::Relaxed);
         tokio::task::yield_now().await;
         if self.hangs {
             std::future::pending::<()>().await;
@@ -127,10 +131,11 @@ async fn the_same_seed_gives_the_same_operations() {
     let operations = async |seed| -> Vec<_> {
         let plan = Plan { clients: 0..1, seed, ..plan() };
         let (_, history) = recorded(&plan, LIMITS, &InMemory::default()).await;
-        history.into_iter().map(|operation| (operation.key, operation.action.name())).collect()
+        history.into_iter().map(|operation| (operation.key, operation.action, operation.outcome)).collect()
     };
     assert_eq!(operations(1).await, operations(1).await);
-    assert_ne!(operations(1).await, operations(2).await);
+    let keys = async |seed| -> Vec<_> { operations(seed).await.into_iter().map(|(key, ..)| key).collect() };
+    assert_ne!(keys(1).await, keys(2).await);
 }
 
 #[tokio::test]
@@ -154,10 +159,39 @@ async fn the_warm_up_is_recorded_but_not_counted() {
 async fn a_load_ends_after_its_duration() {
     let limits = Limits { duration: Some(Duration::from_millis(50)), ..Limits::default() };
     let (report, _) = recorded(&plan(), limits, &InMemory::default()).await;
-    assert_eq!(report.failed(), 0);
+    assert!(report.done() > 0 && report.failed() == 0, "{report:?}");
     // The first request of these clients would be due after hours.
     let slow = Plan { clients: 0..10_000, rate: Some(1), ..plan() };
     assert_eq!(recorded(&slow, limits, &InMemory::default()).await.1, []);
+}
+
+#[tokio::test]
+async fn after_a_stop_each_client_completes_its_operation_and_starts_no_other() {
+    let target = InMemory::default();
+    // A limit ends this test if the stop has no effect.
+    let (mut running, history) = started(&plan(), LIMITS, &target);
+    while target.begun.load(Ordering::Relaxed) < 8 {
+        tokio::task::yield_now().await;
+    }
+    running.stop();
+    let begun = target.begun.load(Ordering::Relaxed);
+    assert!(history.lock().unwrap().len() < begun, "no operation is in progress");
+    assert_eq!(running.wait().await.done(), begun as u64);
+}
+
+#[tokio::test]
+async fn after_a_panic_of_one_client_the_others_record_their_requests() {
+    let history = History::default();
+    let recorder = Arc::clone(&history);
+    let record = move |operation: &Operation| {
+        assert_ne!(operation.client, 0, "this panic is intended");
+        recorder.lock().unwrap().push(operation.clone());
+    };
+    let connect = |id| Ok::<_, Infallible>(InMemory { hangs: id > 0, ..InMemory::default() });
+    let Ok(mut running) = start(&plan(), LIMITS, connect, record);
+    let ended = tokio::spawn(async move { running.wait().await }).await;
+    assert!(ended.unwrap_err().is_panic());
+    assert_eq!(history.lock().unwrap().len(), 7);
 }
 
 #[tokio::test]

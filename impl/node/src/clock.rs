@@ -1,7 +1,7 @@
 //! Clock of one server, which faults can distort.
 //!
-//! Real time is always an argument. It comes from the machine's monotonic clock or from a simulator. The server only
-//! uses what this clock shows, both for its timers and for its leases.
+//! A [`Clock`] gets the real time as an argument, from the machine's monotonic clock or from a simulator. The server
+//! only uses what this clock shows, both for its timers and for its leases.
 
 use raftlab_core::{Span, Time};
 

@@ -78,7 +78,7 @@ impl CachedCell<'_> {
         self.summary & (CachedCell::CRASHED - 1)
     }
 
-    /// Returns whether the cell's actions must be counted in each state anew: some depend on a budget, or panic.
+    /// Returns whether the cell's actions are counted for each global state: some depend on a budget, or panic.
     #[inline]
     pub fn is_special(&self) -> bool {
         self.summary & CachedCell::SPECIAL != 0

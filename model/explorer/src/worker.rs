@@ -100,7 +100,7 @@ impl<const W: usize> Level<'_, W> {
     }
 }
 
-/// Number of entries in a thread's `special_visits` above which they are added to the statistics, to limit memory.
+/// Size limit of `special_visits`. Above it, the entries are added to the statistics and removed.
 const SPECIAL_VISITS_MAX: usize = 1 << 12;
 
 /// Number of expanded states that have one summary and one global state in common.

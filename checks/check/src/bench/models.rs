@@ -13,7 +13,7 @@ use stateright::{Checker, Model};
 use super::{Asked, Counts, Engine, Subject, with_memory};
 use crate::search::SearchError;
 
-/// Returns models with half a million to a million states.
+/// Returns models with 200,000 to 1.2 million states.
 pub fn large() -> Vec<Subject> {
     let models = vec![
         own("raft", "3 servers · terms <= 2 · proposals <= 1"),

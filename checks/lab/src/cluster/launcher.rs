@@ -15,8 +15,7 @@ pub type Launched = (Arc<Recording>, Box<dyn Backend>);
 
 /// Creates backends of one kind.
 pub trait Launcher: Sync {
-    /// Returns whether the seed alone determines a run. Neither the load on this machine nor another command can then
-    /// have any effect on it.
+    /// Returns whether the seed alone determines a run. Other programs on this machine then have no effect on it.
     fn is_deterministic(&self) -> bool;
 
     /// Returns how many runs this machine can carry out at the same time.

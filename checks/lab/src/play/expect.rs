@@ -91,7 +91,7 @@ async fn explain(cluster: &Cluster, expect: &Expect, before: &mut Before) -> Opt
         before.looked = cluster.run.now();
     }
     let ms = began.until(cluster.run.now()).as_millis();
-    Some(format!("`{}` took {ms} ms, because {why}", expect.what))
+    Some(format!("`{}` took {ms} ms: {why}", expect.what))
 }
 
 /// Polls the status of all servers for a limited time. Servers that have not answered by then count as silent.

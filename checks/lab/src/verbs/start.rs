@@ -62,7 +62,7 @@ impl Start {
         Ok(Start { on, command, name, initial_voters, flags, scenario: Some(scenario), is_repeated: false })
     }
 
-    /// Returns the first fault of the scenario that cannot be injected into the servers, and why. `None` if there is none.
+    /// Returns why the servers cannot run the scenario, such as a fault that cannot be injected. `None` if they can.
     pub fn why_unsupported(&self) -> Option<String> {
         self.on.launcher().why_unsupported(self.scenario.as_ref()?, &self.flags)
     }

@@ -245,8 +245,8 @@ fn replies_truly(step: &CoreStep) -> Verdict {
     Ok(())
 }
 
-/// Like [`ignores_impossible`], which takes longer than the rest of a step. Many steps lead to the same state, so each
-/// thread remembers the states that have passed.
+/// Runs [`ignores_impossible`] unless this thread has already done so for the same state. That check takes longer than
+/// the rest of a step, and many steps lead to the same state.
 fn ignores_impossible_cached(raft: &Raft) -> Verdict {
     const STATES_MAX: usize = 1 << 13;
     thread_local!(static PASSED: RefCell<HashSet<Raft>> = RefCell::default());

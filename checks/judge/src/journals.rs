@@ -72,6 +72,9 @@ pub struct Options {
     /// True if hosts have deliberate bugs. If so, disks and messages are not compared with the journals: the run shows
     /// the consequences of the bugs.
     pub has_host_bugs: bool,
+    /// Servers whose disk was deliberately replaced by an empty one or an old copy. Starting from that disk violates
+    /// nothing, as long as the server exchanges no message with the others and cannot commit alone.
+    pub replaced_disks: BTreeSet<NodeId>,
     /// A Raft rule that the servers ran without. The replay must disable it too, to get the same outputs.
     pub without: Option<Rule>,
     /// Times of the faults in microseconds, on the clock of the run. The report has the commits before and after each.

@@ -28,7 +28,7 @@ use self::plan::Plan;
 use self::plan::RecoveryCheck;
 use self::run::{Outcome, Recovery};
 use crate::run::seed::draw_seed;
-use crate::scenario::Time;
+use crate::scenario::{Fault, Target, Time};
 
 /// One in this many runs is repeated, to make sure that the result is the same.
 const REPEATED: u64 = 20;
@@ -153,8 +153,11 @@ fn report(seed: u64, finding: Finding, args: &RandomArgs) -> String {
     let (plan, finding) = if args.no_shrink { (plan, finding) } else { shrink::shrink(plan, finding, None) };
     let check = RecoveryCheck::ALL.into_iter().find(|check| check.property() == finding.property);
     let check = check.map_or(String::new(), |check| format!("\nAfter the recovery, {check}."));
+    let loss = plan.loss.map(|loss| Fault::Data(Target::Follower, loss));
+    let loss =
+        loss.map_or(String::new(), |loss| format!("\nAt the end: `{loss}`, and that server is replaced."));
     let about = format!(
-        "Seed {seed}: {}.{check}\nThese are the faults of the run. `lab run FILE` has other latencies, and may\nend differently.",
+        "Seed {seed}: {}.{check}{loss}\nThese are the faults of the run. `lab run FILE` has other latencies, and may\nend differently.",
         finding.property
     );
     // A picture of the clients' operations may follow.

@@ -35,7 +35,7 @@ use raftlab_core::NodeId;
 use serde::{Deserialize, Serialize};
 
 pub use self::error::{Mistake, ScenarioError};
-pub use self::fault::{Fault, Injection, Proposal, Target};
+pub use self::fault::{DataFault, Fault, Injection, Proposal, Target};
 pub use self::generate::{Faults, Random};
 pub use self::measure::Measure;
 pub use self::options::ratio;

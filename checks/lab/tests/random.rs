@@ -22,6 +22,8 @@ fn outcome(operations: Vec<Operation>) -> Outcome {
         events: 0,
         passed_us: 0,
         faults: BTreeMap::new(),
+        failure: None,
+        replaced_disks: std::collections::BTreeSet::new(),
         panicked: None,
         recovery: Recovery::Recovered,
         check: None,

@@ -13,20 +13,20 @@
 
 mod command;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
-use raftlab_core::{Entry, Index, LogId, Outcome as Done, Payload, SessionId, Sessions};
+use raftlab_core::{Entry, Index, LogId, NodeId, Outcome as Done, Payload, SessionId, Sessions};
 use serde::{Deserialize, Serialize};
 
-pub use self::command::{Bytes, Command, Malformed, Operation, Response};
+pub use self::command::{Bytes, Command, Malformed, MemberChange, Operation, Response};
 use crate::peers::Peers;
 
 const SHARDS: usize = 256;
 
 /// Version of the snapshot format.
-const FORMAT: u8 = 1;
+const FORMAT: u8 = 2;
 
 /// Maximum number of open sessions. Every client has one.
 pub const SESSIONS_MAX: NonZeroUsize = NonZeroUsize::new(10_000).expect("not 0");
@@ -39,6 +39,10 @@ pub struct Store {
     shards: Vec<Arc<Shard>>,
     sessions: Arc<Sessions<Response>>,
     peers: Peers,
+    /// Servers that were members once, and were removed.
+    removed: BTreeSet<NodeId>,
+    /// Change that the last applied entry has prepared, if any.
+    prepared: Option<MemberChange>,
 }
 
 type Shard = BTreeMap<Bytes, Pair>;
@@ -55,7 +59,7 @@ pub struct Pair {
 /// Result of applying an entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// The entry contains no command: it is a no-op or a new configuration of Raft.
+    /// The entry contains no command of a client: it is a no-op, or part of a membership change.
     Nothing,
     /// A session was opened.
     Opened(SessionId),
@@ -83,6 +87,8 @@ struct Head {
     applied: LogId,
     sessions: Arc<Sessions<Response>>,
     peers: Peers,
+    removed: BTreeSet<NodeId>,
+    prepared: Option<MemberChange>,
     pairs: u64,
 }
 
@@ -109,7 +115,8 @@ impl Store {
     /// Creates an empty store. All servers of a cluster must start with the same arguments.
     pub fn new(sessions_max: NonZeroUsize, peers: Peers) -> Store {
         let shards = (0..SHARDS).map(|_| Arc::default()).collect();
-        Store { applied: LogId::ZERO, shards, sessions: Arc::new(Sessions::new(sessions_max)), peers }
+        let sessions = Arc::new(Sessions::new(sessions_max));
+        Store { applied: LogId::ZERO, shards, sessions, peers, removed: BTreeSet::new(), prepared: None }
     }
 
     /// Returns the last applied entry.
@@ -137,6 +144,11 @@ impl Store {
         &self.peers
     }
 
+    /// Returns whether a server was a member once, and was removed.
+    pub fn is_removed(&self, server: NodeId) -> bool {
+        self.removed.contains(&server)
+    }
+
     /// Returns whether a session is open.
     pub fn is_open(&self, session: SessionId) -> bool {
         self.sessions.is_open(session)
@@ -150,6 +162,12 @@ impl Store {
     pub fn apply(&mut self, entry: &Entry) -> Outcome {
         assert_eq!(entry.id.index, self.applied.index.next(), "entries are applied in order, each once");
         self.applied = entry.id;
+        // If another leader has replaced the configuration entry, its no-op is here instead.
+        match self.prepared.take().filter(|_| matches!(entry.payload, Payload::Membership(_))) {
+            Some(MemberChange::Add(server, address)) => self.peers.insert(server, address),
+            Some(MemberChange::Remove(server)) => _ = self.removed.insert(server),
+            None => {}
+        }
         let Payload::Command(command) = &entry.payload else { return Outcome::Nothing };
         match Command::decode(command) {
             Ok(command) => self.execute(entry.id.index, command),
@@ -166,6 +184,10 @@ impl Store {
             Command::Note { server, address } => {
                 self.peers.insert(server, address);
                 Outcome::AddressSet
+            }
+            Command::Prepare(change) => {
+                self.prepared = Some(change);
+                Outcome::Nothing
             }
             Command::Execute { request, operation } => {
                 let shard = Arc::make_mut(&mut self.shards[shard_of(&operation.key().0)]);
@@ -205,6 +227,8 @@ impl Store {
             applied: self.applied,
             sessions: Arc::clone(&self.sessions),
             peers: self.peers.clone(),
+            removed: self.removed.clone(),
+            prepared: self.prepared,
             pairs: self.len() as u64,
         };
         postcard::to_extend(&head, vec![FORMAT]).expect("a store can be encoded")
@@ -238,7 +262,8 @@ impl Store {
             return Err(RestoreError::Malformed);
         }
         let shards = shards.into_iter().map(Arc::new).collect();
-        Ok(Store { applied: head.applied, shards, sessions: head.sessions, peers: head.peers })
+        let Head { applied, sessions, peers, removed, prepared, pairs: _ } = head;
+        Ok(Store { applied, shards, sessions, peers, removed, prepared })
     }
 }
 

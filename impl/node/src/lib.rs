@@ -23,6 +23,7 @@
 //! | [`replica`] | the core, and the effects that must wait for the disk |
 //! | [`wal`] | write-ahead log: segments, snapshots, recovery |
 //! | [`disk`] | the file system as the log needs it: a real directory, or a disk in memory that can crash |
+//! | [`amnesia`] | detection of a server that has lost synced writes |
 //! | [`kv`] | state machine: keys, values, client sessions |
 //! | [`wire`] | datagrams between servers |
 //! | [`peers`] | names and addresses of the servers |
@@ -45,6 +46,7 @@
 //! Threads, UDP and HTTP are in `raftlab-server`. Its documentation also lists the
 //! [limits](../raftlab_server/index.html#limits) of a server. The client is in `raftlab-client`.
 
+pub mod amnesia;
 pub mod api;
 pub mod chaos;
 pub mod clock;

@@ -26,11 +26,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use raftlab_core::{
-    Answer, Change, Config, Durable, Entry, Ignored, Index, Input, LogId, Message, NodeId, Raft, ReadAt,
-    ReadId, Refusal, Snapshot, Span, Time, Timer,
+    Answer, Change, Config, Durable, Entry, Ignored, Index, Input, LogId, Membership, Message, NodeId, Raft,
+    ReadAt, ReadId, Refusal, Snapshot, Span, Standing, Time, Timer,
 };
 
-use crate::kv::{Bytes, Command, Outcome, Pair, RestoreError, Store};
+use crate::kv::{Bytes, Command, MemberChange, Outcome, Pair, RestoreError, Store};
+use crate::peers::Address;
 use crate::replica::{Batch, DiskIo, Observer, Replica, StateMachineInput, StepOutput, Written};
 use crate::timers::{Timers, Timing};
 
@@ -133,6 +134,10 @@ pub enum Request {
     Export,
     /// Changes the membership.
     Change(Change),
+    /// Adds a server with these addresses as a learner.
+    Add(NodeId, Address),
+    /// Passes a membership change straight to the core, as in the model, which has no store to record removals in.
+    ChangeAsInModel(Change),
     /// Transfers leadership to the named server.
     Transfer(NodeId),
 }
@@ -153,6 +158,8 @@ pub enum Reply {
     NotLeader(Option<NodeId>),
     /// The membership change was refused, and had no effect.
     Refused(Refusal),
+    /// The server was not added, because a removed server had its name.
+    WasRemoved(NodeId),
     /// The transfer had no effect, because its target is not another voter.
     NoPeer(NodeId),
     /// The command was not executed, and never will be: another entry was committed instead.
@@ -303,6 +310,12 @@ impl Node {
                 self.ask(now, request_id, Input::Propose(command.encode()), &mut output)?;
             }
             Event::Request(request_id, Request::Change(change)) => {
+                self.change(now, request_id, (change, None), &mut output)?;
+            }
+            Event::Request(request_id, Request::Add(server, address)) => {
+                self.change(now, request_id, (Change::AddLearner(server), Some(address)), &mut output)?;
+            }
+            Event::Request(request_id, Request::ChangeAsInModel(change)) => {
                 self.ask(now, request_id, Input::Reconfigure(change), &mut output)?;
             }
             Event::Request(request_id, Request::Transfer(to)) => {
@@ -380,6 +393,56 @@ impl Node {
         let mut output = Output::default();
         self.handle(now, step_output, &mut output)?;
         Ok(output)
+    }
+
+    /// Changes the membership. `address` belongs to the server that is added, if any. Appends nothing unless the whole
+    /// change is allowed.
+    fn change(
+        &mut self,
+        now: Time,
+        request_id: RequestId,
+        (change, address): (Change, Option<Address>),
+        output: &mut Output,
+    ) -> Result<(), RestoreError> {
+        match self.prepare_change(&change, address) {
+            Ok(Some(prepared)) => {
+                let step_output = self.replica.step(now, Input::Propose(Command::Prepare(prepared).encode()));
+                self.handle(now, step_output, output)?;
+            }
+            Ok(None) => {}
+            Err(refusal) => {
+                output.replies.push((request_id, refusal));
+                return Ok(());
+            }
+        }
+        self.ask(now, request_id, Input::Reconfigure(change), output)
+    }
+
+    /// Returns what the store must record of a change, or the reply that refuses it. Returns `None` if the core will
+    /// refuse the change.
+    ///
+    /// The name of a removed server is never used again. A late acknowledgement from the old server would count for the
+    /// new one, and the leader would never send it these entries (raft-rs#571).
+    fn prepare_change(
+        &self,
+        change: &Change,
+        address: Option<Address>,
+    ) -> Result<Option<MemberChange>, Reply> {
+        let raft = self.replica.raft();
+        let Ok(next) = raft.check_change(change) else { return Ok(None) };
+        let (log, applied) = (raft.log(), self.store.applied().index);
+        // The previous change is committed, but the store may not know yet which server it removed.
+        if log.membership_at_or_below(log.last().index).is_some_and(|(at, _)| at > applied) {
+            return Err(Reply::Busy);
+        }
+        let only_in = |one: &Membership, other: &Membership| {
+            one.servers().find(|server| other.standing(*server) == Standing::NonMember)
+        };
+        match only_in(&next, raft.membership()) {
+            Some(added) if self.store.is_removed(added) => Err(Reply::WasRemoved(added)),
+            Some(added) => Ok(address.map(|address| MemberChange::Add(added, address))),
+            None => Ok(only_in(raft.membership(), &next).map(MemberChange::Remove)),
+        }
     }
 
     /// Passes a client's request to the core. Replies at once, or stores the client until its entry is applied.

@@ -1,7 +1,7 @@
 //! Names and addresses of the servers.
 //!
 //! Raft's configurations contain names, but no addresses, because the core sends nothing itself. The initial servers
-//! get all addresses from a command-line flag. The address of a server that joins later is in a log entry before the
+//! get all addresses from a command-line flag. The address of a server that joins later is in the log entry before the
 //! one that adds it. So these addresses are part of the state machine and of its snapshots.
 
 use std::collections::BTreeMap;

@@ -6,6 +6,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use raftlab_core::{Body, NodeId};
 
+use crate::amnesia::Claims;
 use crate::wire::{Arrival, Arrivals, Dropped, Header, Received, RoundTrip};
 
 /// Maximum time by which a datagram may arrive after a newer one from the same peer, in microseconds. Later ones are
@@ -94,7 +95,7 @@ pub struct Peer {
 
 impl Traffic {
     /// Returns the header of the next datagram to `peer`.
-    pub fn next(&self, peer: NodeId, now: u64) -> Header {
+    pub fn next(&self, peer: NodeId, claims: Claims, now: u64) -> Header {
         let mut peers = self.peers();
         let peer = peers.entry(peer).or_default();
         peer.sequence += 1;
@@ -102,6 +103,7 @@ impl Traffic {
             receiver_incarnation: peer.arrivals.incarnation(),
             sequence: peer.sequence,
             stamps: peer.round_trip.stamps(now),
+            claims,
         }
     }
 
@@ -141,7 +143,10 @@ impl Traffic {
         if arrival != Arrival::Late {
             peer.newest_at = now;
         }
-        peer.round_trip.receive(now, received.header.stamps);
+        // A server that only greets is silent as far as Raft is concerned.
+        if received.message.is_some() {
+            peer.round_trip.receive(now, received.header.stamps);
+        }
         true
     }
 

@@ -9,7 +9,8 @@
 //! |---|---|
 //! | `log-<number>` | segment: a header, then records |
 //! | `snapshot-<index>-<term>` | snapshot up to this entry |
-//! | `spare.tmp` | zeros, prepared to become the next segment |
+//! | `newest-<number>` | nothing: its name shows that this segment has existed |
+//! | `spare.tmp` | free space, prepared to become the next segment |
 //! | `*.tmp` | file that is still being written; the next start removes it |
 //!
 //! When a segment is full, the next one begins. A snapshot begins a new log, with a **checkpoint**: a segment
@@ -46,15 +47,16 @@
 //! | found | action |
 //! |---|---|
 //! | an empty directory, or files of an interrupted first start | start a new log |
-//! | complete records, then zeros | replay them |
+//! | complete records, then free space | replay them |
 //! | last record is incomplete in a way that a crash explains | drop it and report it: it had not been synced, so no message depended on it |
 //! | damaged record before a valid one | refuse, with file, offset and record: it had been synced |
 //! | last record is damaged, but none of its sectors is missing | refuse: a crash does not cause this |
 //! | segment shorter than its header says | refuse: it was truncated |
-//! | missing segment | refuse |
+//! | zeros in place of records | refuse: free space is not zeros |
+//! | missing segment, also the last one | refuse |
 //! | missing or damaged snapshot | refuse |
 //! | file of another server or cluster, or a renamed file | refuse |
-//! | newer format | refuse |
+//! | another format | refuse |
 //! | other files, but no log | refuse: the directory is used for something else |
 //! | directory in use by another process | refused by [`Directory::open`](crate::disk::Directory::open) |
 //! | files left by an interrupted write or removal | remove them |
@@ -62,10 +64,10 @@
 //! # Limitations
 //!
 //! - A start needs free disk space for a copy of the last segment.
-//! - If a sector of the very last record turns into zeros by itself, this looks like a torn write.
-//! - An old copy of the whole directory is a valid log. Never start a server from one: it would break the promises that
-//!   the server has made since then (§5.5).
+//! - An empty directory and an old copy of the whole directory are valid logs. Only other servers can tell that writes
+//!   are missing: see [`amnesia`](crate::amnesia).
 
+mod damage;
 mod error;
 mod frame;
 mod inspect;
@@ -76,23 +78,27 @@ mod spare;
 
 use raftlab_core::{Durable, LogId, Snapshot, Write};
 
+pub use self::damage::Damage;
 pub use self::error::{Identity, OpenError, Recovery, Torn, WriteError};
 pub use self::inspect::{Inspected, inspect};
 pub use self::recover::Record;
 use self::recover::{Last, Recovered};
-use self::segment::{FORMAT, HEADER_BYTES, Header, UNFINISHED, segment_name, segment_number, snapshot_name};
+use self::segment::{
+    HEADER_BYTES, Header, UNFINISHED, marker_name, marker_number, segment_name, segment_number, snapshot_name,
+};
 use self::spare::Spare;
+use crate::amnesia::KnownWrites;
 use crate::disk::{Disk, File};
 
 /// Length of a segment that is prepared in the background.
 pub const SEGMENT_BYTES: u64 = 32 << 20;
 
 /// Bytes of free space in a segment that must be created on demand, at startup or during a write. It is small, because
-/// the server waits while this space is filled with zeros.
+/// the server waits while this space is filled.
 const ROOM_BYTES: u64 = 1 << 20;
 
-/// Number of zeros written at once.
-const ZEROS_BYTES: usize = 1 << 20;
+/// Number of bytes of free space written at once.
+const FILL_BYTES: usize = 1 << 20;
 
 /// Log that is open for writing.
 #[derive(Debug)]
@@ -102,6 +108,8 @@ pub struct Wal<D: Disk> {
     segment_bytes: u64,
     /// State that the files contain. The next checkpoint is created from it.
     durable: Durable,
+    /// Ids of writes that the files contain. They go into the next checkpoint, too.
+    known: KnownWrites,
     header: Header,
     file: D::File,
     /// Offset of the next record.
@@ -135,7 +143,7 @@ impl<D: Disk> Wal<D> {
     ///
     /// Returns an error in the cases that the table in [`wal`](crate::wal) lists.
     pub fn open(disk: D, identity: Identity, segment_bytes: u64) -> Result<Opened<D>, OpenError> {
-        let Recovered { durable, last, leftovers, report: recovery } =
+        let Recovered { durable, known, last, leftovers, report: recovery } =
             recover::recover(&disk, identity, &mut |_| {})?;
         let (unfinished, covered): (Vec<_>, Vec<_>) =
             leftovers.into_iter().partition(|name| name.ends_with(UNFINISHED));
@@ -143,10 +151,11 @@ impl<D: Disk> Wal<D> {
         let room = ROOM_BYTES.min(segment_bytes);
         let (header, bytes) = match &last {
             Some(Last { header, payloads }) => new_segment(header, payloads, |used| used + room),
-            None => checkpoint_segment(identity, 1, &durable, |used| used + room),
+            None => checkpoint_segment(identity, 1, (&durable, &known), |used| used + room),
         };
         let name = segment_name(header.number);
         write_file(&disk, &name, &bytes, header.len)?;
+        mark_newest(&disk, header.number)?;
         // Remove the obsolete files only now: recovery needed them until the new segment's name was durable.
         remove(&disk, &covered)?;
         let file = disk.open(&name).map_err(OpenError::io(format!("opening {name} for writing")))?;
@@ -155,6 +164,7 @@ impl<D: Disk> Wal<D> {
             identity,
             segment_bytes,
             durable: durable.clone(),
+            known,
             at: header.initial_end,
             header,
             file,
@@ -173,10 +183,19 @@ impl<D: Disk> Wal<D> {
     ///
     /// Returns the disk's error. After that, every write returns the same error, and the process must end.
     pub fn write(&mut self, writes: &[Write]) -> Result<(), WriteError> {
+        self.write_with(writes, &KnownWrites::default())
+    }
+
+    /// Appends these writes, which may be none, and ids of writes. The ids become durable with the last of the writes.
+    ///
+    /// # Errors
+    ///
+    /// Returns the disk's error, as [`write`](Wal::write) does.
+    pub fn write_with(&mut self, writes: &[Write], known: &KnownWrites) -> Result<(), WriteError> {
         if let Some(failed) = &self.failed {
             return Err(failed.clone());
         }
-        let written = self.write_all(writes);
+        let written = self.write_all(writes, known);
         self.failed = written.as_ref().err().cloned();
         written
     }
@@ -235,30 +254,45 @@ impl<D: Disk> Wal<D> {
         &self.durable
     }
 
-    /// Writes each snapshot to a file, followed by a checkpoint, and all writes between two snapshots as one record.
-    fn write_all(&mut self, writes: &[Write]) -> Result<(), WriteError> {
-        let mut rest = writes;
-        while !rest.is_empty() {
-            let run = rest.iter().take_while(|write| !matches!(write, Write::Snapshot(_))).count();
-            if run > 0 {
-                self.append(&rest[..run])?;
-            }
-            if let Some(Write::Snapshot(snapshot)) = rest.get(run) {
-                write_snapshot(&self.disk, self.identity, snapshot)?;
-                self.durable.apply(&rest[run]);
-                self.checkpoint()?;
-            }
-            rest = rest.get(run + 1..).unwrap_or_default();
-        }
-        Ok(())
+    /// Returns the ids of writes that the log contains.
+    pub fn known_writes(&self) -> &KnownWrites {
+        &self.known
     }
 
-    fn append(&mut self, writes: &[Write]) -> Result<(), WriteError> {
+    /// Returns the cluster and the server that the log belongs to.
+    pub fn identity(&self) -> Identity {
+        self.identity
+    }
+
+    /// Writes each snapshot to a file, followed by a checkpoint, and all writes between two snapshots as one record.
+    fn write_all(&mut self, mut writes: &[Write], known: &KnownWrites) -> Result<(), WriteError> {
+        while let Some(at) = writes.iter().position(|write| matches!(write, Write::Snapshot(_))) {
+            self.append(&writes[..at], &KnownWrites::default())?;
+            if let Write::Snapshot(snapshot) = &writes[at] {
+                write_snapshot(&self.disk, self.identity, snapshot)?;
+            }
+            self.durable.apply(&writes[at]);
+            writes = &writes[at + 1..];
+            if writes.is_empty() {
+                self.known.extend(known);
+                return self.checkpoint();
+            }
+            self.checkpoint()?;
+        }
+        self.append(writes, known)
+    }
+
+    /// Appends one record, unless it would be empty.
+    fn append(&mut self, writes: &[Write], known: &KnownWrites) -> Result<(), WriteError> {
+        if writes.is_empty() && known.is_empty() {
+            return Ok(());
+        }
         for write in writes {
             self.durable.apply(write);
         }
+        self.known.extend(known);
         self.payload.clear();
-        self.payload = encode(std::mem::take(&mut self.payload), writes);
+        self.payload = encode(std::mem::take(&mut self.payload), writes, known);
         let len = frame::framed_len(self.payload.len()) as u64;
         if self.at + len > self.header.len {
             self.next_segment(len)?;
@@ -289,7 +323,9 @@ impl<D: Disk> Wal<D> {
         let number = self.header.number + 1;
         let (previous, written) = (self.header.clone(), self.at);
         let (header, bytes) =
-            checkpoint_segment(self.identity, number, &self.durable, |used| self.segment_len(used));
+            checkpoint_segment(self.identity, number, (&self.durable, &self.known), |used| {
+                self.segment_len(used)
+            });
         self.continue_in(header, &bytes)?;
         self.recycle(&previous, written)?;
         let kept = self.durable.snapshot.as_ref().map(|snapshot| snapshot_name(snapshot.last));
@@ -337,6 +373,7 @@ impl<D: Disk> Wal<D> {
             write_file(&self.disk, &name, bytes, header.len)?;
             self.disk.open(&name).map_err(WriteError::of(format!("opening {name} for writing")))?
         };
+        mark_newest(&self.disk, header.number)?;
         (self.header, self.at) = (header, bytes.len() as u64);
         Ok(())
     }
@@ -351,9 +388,9 @@ pub fn is_new(disk: &impl Disk) -> std::io::Result<bool> {
     Ok(disk.names()?.iter().all(|name| name.ends_with(UNFINISHED)))
 }
 
-/// Appends the encoding of these writes to `bytes`.
-fn encode(bytes: Vec<u8>, writes: &[Write]) -> Vec<u8> {
-    postcard::to_extend(writes, bytes).expect("writes can be encoded")
+/// Appends the payload of a record to `bytes`.
+fn encode(bytes: Vec<u8>, writes: &[Write], known: &KnownWrites) -> Vec<u8> {
+    postcard::to_extend(&(writes, known), bytes).expect("writes can be encoded")
 }
 
 /// Encodes a segment that begins with these records. Returns its header, and its bytes up to the end of the records.
@@ -361,7 +398,7 @@ fn encode(bytes: Vec<u8>, writes: &[Write]) -> Vec<u8> {
 fn new_segment(header: &Header, payloads: &[Vec<u8>], len: impl Fn(u64) -> u64) -> (Header, Vec<u8>) {
     let records: usize = payloads.iter().map(|payload| frame::framed_len(payload.len())).sum();
     let initial_end = (HEADER_BYTES + records) as u64;
-    let header = Header { format: FORMAT, initial_end, len: len(initial_end), ..header.clone() };
+    let header = Header { initial_end, len: len(initial_end), ..header.clone() };
     let (seed, mut bytes) = (header.seed(), header.encode().to_vec());
     for payload in payloads {
         let at = bytes.len() as u64;
@@ -374,12 +411,27 @@ fn new_segment(header: &Header, payloads: &[Vec<u8>], len: impl Fn(u64) -> u64) 
 fn checkpoint_segment(
     identity: Identity,
     number: u64,
-    durable: &Durable,
+    (durable, known): (&Durable, &KnownWrites),
     len: impl Fn(u64) -> u64,
 ) -> (Header, Vec<u8>) {
-    let (format, snapshot) = (FORMAT, durable.log.base());
-    let header = Header { format, identity, number, len: 0, initial_end: 0, is_checkpoint: true, snapshot };
-    new_segment(&header, &[encode(Vec::new(), &recover::checkpoint(durable))], len)
+    let snapshot = durable.log.base();
+    let header = Header { identity, number, len: 0, initial_end: 0, is_checkpoint: true, snapshot };
+    new_segment(&header, &[encode(Vec::new(), &recover::checkpoint(durable), known)], len)
+}
+
+/// Records that a segment exists, so that recovery notices its loss. The segment's name must already be durable, and
+/// no write to it may have returned yet.
+fn mark_newest<D: Disk>(disk: &D, number: u64) -> Result<(), WriteError> {
+    let name = marker_name(number);
+    let marked = (|| {
+        match disk.names()?.iter().rfind(|old| marker_number(old).is_some()) {
+            Some(old) if *old == name => {}
+            Some(old) => disk.rename(old, &name)?,
+            None => drop(disk.create(&name)?),
+        }
+        disk.sync()
+    })();
+    marked.map_err(WriteError::of(format!("writing {name}")))
 }
 
 fn write_snapshot<D: Disk>(disk: &D, identity: Identity, snapshot: &Snapshot) -> Result<(), WriteError> {
@@ -387,14 +439,14 @@ fn write_snapshot<D: Disk>(disk: &D, identity: Identity, snapshot: &Snapshot) ->
     write_file(disk, &snapshot_name(snapshot.last), &bytes, bytes.len() as u64)
 }
 
-/// Writes a file with these bytes, and zeros up to `len`, under a temporary name, syncs it, and renames it. When it
+/// Writes a file with these bytes, and free space up to `len`, under a temporary name, syncs it, and renames it. When it
 /// returns, the new name is durable.
 fn write_file<D: Disk>(disk: &D, name: &str, bytes: &[u8], len: u64) -> Result<(), WriteError> {
     let temporary = format!("{name}{UNFINISHED}");
     let written = (|| {
         let mut file = disk.create(&temporary)?;
         file.write_at(0, bytes)?;
-        write_zeros(&mut file, bytes.len() as u64, len)?;
+        write_free(&mut file, bytes.len() as u64, len)?;
         file.sync()?;
         disk.rename(&temporary, name)?;
         disk.sync()
@@ -402,12 +454,13 @@ fn write_file<D: Disk>(disk: &D, name: &str, bytes: &[u8], len: u64) -> Result<(
     written.map_err(WriteError::of(format!("writing {name}")))
 }
 
-fn write_zeros(file: &mut impl File, from: u64, to: u64) -> std::io::Result<()> {
-    let zeros = vec![0; ZEROS_BYTES];
+fn write_free(file: &mut impl File, from: u64, to: u64) -> std::io::Result<()> {
+    let free =
+        vec![frame::FREE; usize::try_from(to.saturating_sub(from)).unwrap_or(FILL_BYTES).min(FILL_BYTES)];
     let mut at = from;
     while at < to {
-        let some = usize::try_from(to - at).unwrap_or(ZEROS_BYTES).min(ZEROS_BYTES);
-        file.write_at(at, &zeros[..some])?;
+        let some = usize::try_from(to - at).unwrap_or(FILL_BYTES).min(FILL_BYTES);
+        file.write_at(at, &free[..some])?;
         at += some as u64;
     }
     Ok(())

@@ -14,7 +14,8 @@
 //! | 48 | 8 | incarnation of the receiver, if the sender knows it; otherwise 0 |
 //! | 56 | 8 | sequence number: counted from 1 by the sender, for each receiver |
 //! | 64 | 12 | timestamps ([`Stamps`]) |
-//! | 76 | | message in postcard; empty in a greeting |
+//! | 76 | 48 | three ids of synced writes ([`Claims`]) |
+//! | 124 | | message in postcard; empty in a greeting |
 //! | end | 16 | authentication tag: first half of the BLAKE3 hash of all bytes before it, with the cluster's key |
 //!
 //! All integers are little-endian. The first 40 bytes are the same in every version, so that a server can log which
@@ -57,9 +58,10 @@ pub use self::coalesce::coalesce;
 pub use self::in_flight::InFlight;
 pub use self::key::{Key, KeyError};
 pub use self::round_trip::{RoundTrip, Stamps};
+use crate::amnesia::{Claims, WriteId};
 
 /// Version of the wire format.
-pub const VERSION: u8 = 2;
+pub const VERSION: u8 = 3;
 
 /// Maximum length of a UDP datagram's payload over IPv4.
 pub const DATAGRAM_BYTES_MAX: usize = 65_507;
@@ -67,7 +69,7 @@ pub const DATAGRAM_BYTES_MAX: usize = 65_507;
 const MAGIC: &[u8; 4] = b"raft";
 /// Length of the first part of the header, which is the same in every version.
 const COMMON_BYTES: usize = 40;
-const HEADER_BYTES: usize = 76;
+const HEADER_BYTES: usize = 124;
 const TAG_BYTES: usize = 16;
 
 /// Maximum overhead of an AppendEntries or `InstallSnapshot` datagram: all bytes but entries, server ids and chunk.
@@ -107,6 +109,8 @@ pub struct Header {
     pub sequence: u64,
     /// Timestamps for measuring the round-trip time.
     pub stamps: Stamps,
+    /// Statements about the synced writes of sender and receiver.
+    pub claims: Claims,
 }
 
 /// Datagram with a valid authentication tag.
@@ -118,7 +122,7 @@ pub struct Received {
     pub incarnation: u64,
     /// Other header fields.
     pub header: Header,
-    /// Raft message; `None` in a greeting, a datagram that only announces the sender's incarnation.
+    /// Raft message; `None` in a greeting.
     pub message: Option<Message>,
 }
 
@@ -151,6 +155,7 @@ reasons! {
     Malformed "malformed" "The datagram contains no valid message."
     Replayed "replayed" "The datagram has arrived before, or is too old to be checked."
     OtherIncarnation "other_incarnation" "The datagram is for another incarnation of this server."
+    LostData "lost_data" "The sender has not shown that it still has the writes that it announced before."
 }
 
 impl Default for Limits {
@@ -257,12 +262,16 @@ impl Codec {
         bytes.extend_from_slice(MAGIC);
         bytes.extend_from_slice(&[VERSION, 0, 0, 0]);
         bytes.extend_from_slice(&self.cluster.to_le_bytes());
-        let Header { receiver_incarnation, sequence, stamps } = header;
+        let Header { receiver_incarnation, sequence, stamps, claims } = header;
         for word in [self.own.0, to.0, self.incarnation, receiver_incarnation, sequence] {
             bytes.extend_from_slice(&word.to_le_bytes());
         }
         for word in [stamps.sent, stamps.echo, stamps.held] {
             bytes.extend_from_slice(&word.to_le_bytes());
+        }
+        for WriteId { incarnation, number } in [claims.last, claims.earlier, claims.of_receiver] {
+            bytes.extend_from_slice(&incarnation.to_le_bytes());
+            bytes.extend_from_slice(&number.to_le_bytes());
         }
         if let Some(mut message) = message {
             self.limits.trim(&mut message);
@@ -301,7 +310,9 @@ impl Codec {
         };
         let u32_at = |at: usize| u32::from_le_bytes(bytes[at..at + 4].try_into().unwrap_or_default());
         let stamps = Stamps { sent: u32_at(64), echo: u32_at(68), held: u32_at(72) };
-        let header = Header { receiver_incarnation: u64_at(48), sequence: u64_at(56), stamps };
+        let write_at = |at: usize| WriteId { incarnation: u64_at(at), number: u64_at(at + 8) };
+        let claims = Claims { last: write_at(76), earlier: write_at(92), of_receiver: write_at(108) };
+        let header = Header { receiver_incarnation: u64_at(48), sequence: u64_at(56), stamps, claims };
         Ok(Received { from, incarnation: u64_at(40), header, message })
     }
 }

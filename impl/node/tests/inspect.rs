@@ -80,8 +80,8 @@ fn a_torn_record_is_reported_but_not_removed() {
     inspect(&disk, &mut |record| last = (record.file.to_string(), record.offset)).unwrap().unwrap();
     let (file, offset) = last;
     let at = usize::try_from(offset).unwrap();
-    // The sector after the one with the record header is missing.
-    let torn = disk.with_changed_file(&file, |bytes| bytes[(at / 512 + 1) * 512..].fill(0));
+    // The sector after the one with the record header is still free.
+    let torn = disk.with_changed_file(&file, |bytes| bytes[(at / 512 + 1) * 512..].fill(0xff));
     for _ in 0..2 {
         let inspected = inspect(&torn, &mut |_| {}).unwrap().unwrap();
         assert_eq!(inspected.recovery.torn.map(|torn| torn.offset), Some(offset));

@@ -6,7 +6,7 @@ use std::num::NonZeroUsize;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use raftlab_core::{Entry, Index, LogId, NodeId, Payload, Request, Sequence, SessionId, Term};
-use raftlab_node::kv::{Bytes, Command, Operation, Outcome, Response, RestoreError, Store};
+use raftlab_node::kv::{Bytes, Command, MemberChange, Operation, Outcome, Response, RestoreError, Store};
 use raftlab_node::peers::{Address, Peers};
 
 const SESSIONS: NonZeroUsize = NonZeroUsize::new(2).unwrap();
@@ -205,6 +205,30 @@ fn an_unknown_snapshot_format_is_reported() {
     assert!(error.to_string().starts_with("the snapshot has format 9"), "{error}");
 }
 
+/// A new leader may keep the first entry of a membership change, and replace the second. The client is told that its
+/// request had no effect.
+#[test]
+fn half_of_a_membership_change_leaves_no_trace() {
+    let (server, address) = (NodeId(4), Address { peer: "127.0.0.1:7004".parse().unwrap(), http: None });
+    let after = |first: Payload, second: Payload| {
+        let mut store = store();
+        store.apply(&entry(1, first));
+        let mut store = Store::restore(&store.snapshot()).unwrap();
+        store.apply(&entry(2, second));
+        store
+    };
+    let prepare = |change| Payload::Command(Command::Prepare(change).encode());
+    let configuration = || Payload::Membership(std::sync::Arc::default());
+    for change in [MemberChange::Add(server, address), MemberChange::Remove(server)] {
+        assert_eq!(after(prepare(change), Payload::Noop), after(Payload::Noop, Payload::Noop));
+    }
+    assert_eq!(
+        after(prepare(MemberChange::Add(server, address)), configuration()).peers().get(server),
+        Some(address)
+    );
+    assert!(after(prepare(MemberChange::Remove(server)), configuration()).is_removed(server));
+}
+
 /// If these bytes change, the format needs a new number.
 #[test]
 fn snapshot_format_is_stable() {
@@ -215,6 +239,6 @@ fn snapshot_format_is_stable() {
     apply(&mut store, &Command::Execute { request: Some(request(1, 1)), operation: put("key", "value") });
     assert_eq!(
         store.snapshot().escape_ascii().to_string(),
-        r"\x01\x01\x03\x02\x01\x01\x03\x00\x01\x01\x00\x03\x00\x01\x04\x00\x7f\x00\x00\x01\xd96\x00\x01\x03key\x05value\x03"
+        r"\x02\x01\x03\x02\x01\x01\x03\x00\x01\x01\x00\x03\x00\x01\x04\x00\x7f\x00\x00\x01\xd96\x00\x00\x00\x01\x03key\x05value\x03"
     );
 }

@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use raftlab_core::{
     Command, Durable, Entry, Index, LogId, Membership, NodeId, Payload, Snapshot, Span, Term, Voters, Write,
 };
-use raftlab_node::disk::{Directory, Disk, Fault, File, MemoryDisk};
+use raftlab_node::disk::{Directory, Disk, Fault, MemoryDisk};
 use raftlab_node::wal::{Identity, OpenError, Opened, Wal};
 
 const IDENTITY: Identity = Identity { cluster: 0x5eed, server: NodeId(1) };
@@ -17,6 +17,9 @@ const SEGMENT_BYTES: u64 = 4096;
 
 /// Type of a block with a record header.
 const HEAD: u8 = 2;
+
+/// Value of the bytes of a segment that no record uses.
+const FREE: u8 = 0xff;
 
 type Batch = Vec<Write>;
 
@@ -91,9 +94,13 @@ fn written() -> (MemoryDisk, Durable) {
     (disk, states(&workload()).pop().unwrap())
 }
 
-/// Returns all files except the spare segment.
+/// Returns the files that contain data.
 fn needed(disk: &MemoryDisk) -> Vec<String> {
-    disk.names().unwrap().into_iter().filter(|name| name != "spare.tmp").collect()
+    disk.names()
+        .unwrap()
+        .into_iter()
+        .filter(|name| name.starts_with("log-") || name.starts_with("snapshot-"))
+        .collect()
 }
 
 #[test]
@@ -280,7 +287,7 @@ fn a_value_that_imitates_record_headers_does_not_make_a_torn_write_look_like_dam
         wal.write(&[log(1, 0, &[0])]).unwrap();
         let name = disk.names().unwrap().remove(0);
         let segment = disk.read(&name, u64::MAX).unwrap();
-        let start = (128..).step_by(16).find(|at| segment[*at..][..16] == [0; 16]).unwrap();
+        let start = (128..).step_by(16).find(|at| segment[*at..][..16] == [FREE; 16]).unwrap();
         let seed = crc32c::crc32c(&segment[16..128]);
         let mut value = vec![7; shift];
         for at in (start + 16..start + 1600).step_by(16) {
@@ -297,7 +304,7 @@ fn a_value_that_imitates_record_headers_does_not_make_a_torn_write_look_like_dam
         wal.write(&[Write::Log { after: Index(1), entries }]).unwrap();
         for missing in [start / 512, start / 512 + 1] {
             let from = start.max(missing * 512);
-            let torn = disk.with_changed_file(&name, |bytes| bytes[from..(missing + 1) * 512].fill(0));
+            let torn = disk.with_changed_file(&name, |bytes| bytes[from..(missing + 1) * 512].fill(FREE));
             let opened =
                 open(&torn).unwrap_or_else(|error| panic!("shift {shift}, sector {missing}: {error}"));
             assert_eq!(opened.durable.log.last().index, Index(1));
@@ -373,20 +380,34 @@ fn the_log_of_another_server_or_cluster_is_refused() {
     }
 }
 
+/// After each batch, so that the last segment is a checkpoint in some cases and a plain segment in others.
 #[test]
-fn a_missing_file_is_reported_by_name() {
-    let (disk, all) = written();
-    for name in needed(&disk) {
-        let copy = disk.crash(|| true);
-        copy.remove(&name).unwrap();
-        match open(&copy) {
-            Err(OpenError::Missing(missing)) => {
-                assert!(missing.contains(&name) || name.starts_with("log"), "{missing}");
+fn a_log_without_any_one_of_its_files_is_refused() {
+    let disk = MemoryDisk::default();
+    let mut wal = open(&disk).unwrap().wal;
+    for batch in workload() {
+        wal.write(&batch).unwrap();
+        for (name, keeps_unsynced) in needed(&disk).iter().flat_map(|name| [(name, true), (name, false)]) {
+            let copy = disk.crash(|| keeps_unsynced);
+            copy.remove(name).unwrap();
+            let opened = open(&copy).map(|opened| opened.durable);
+            assert!(matches!(opened, Err(OpenError::Missing(_))), "{name}: {opened:?}");
+        }
+    }
+}
+
+#[test]
+fn zeros_are_never_taken_for_the_end_of_the_log() {
+    let disk = MemoryDisk::default();
+    let mut wal = open(&disk).unwrap().wal;
+    for batch in workload() {
+        wal.write(&batch).unwrap();
+        for name in needed(&disk).iter().filter(|name| name.starts_with("log-")) {
+            let used = disk.read(name, u64::MAX).unwrap().iter().rposition(|byte| *byte != FREE).unwrap();
+            for from in (0..used).step_by(8) {
+                let opened = open(&disk.with_changed_file(name, |bytes| bytes[from..].fill(0)));
+                assert!(matches!(opened, Err(OpenError::Damaged { .. })), "{name}, from byte {from}");
             }
-            // Without its last segment, a log looks like an old copy. See the limitations in the module
-            // documentation.
-            Ok(opened) => assert_ne!(opened.durable, all),
-            Err(other) => panic!("{name}: {other}"),
         }
     }
 }
@@ -400,12 +421,15 @@ fn a_directory_with_other_files_is_refused() {
 }
 
 #[test]
-fn a_newer_format_is_refused() {
+fn another_format_is_refused() {
     let (disk, _) = written();
     let name = disk.names().unwrap().remove(0);
-    let newer = disk.with_changed_file(&name, |bytes| bytes[8] = 3);
-    let error = open(&newer).map(|opened| opened.durable).unwrap_err();
-    assert!(error.to_string().contains("has format 3, but this program reads formats up to 2"), "{error}");
+    for format in [2, 4] {
+        let opened = open(&disk.with_changed_file(&name, |bytes| bytes[8] = format));
+        assert!(
+            matches!(opened, Err(OpenError::Format { found, known: 3, .. }) if found == u32::from(format))
+        );
+    }
 }
 
 #[test]
@@ -433,7 +457,7 @@ fn log_format_is_stable() {
     let bytes = disk.read("log-0000000000000001", u64::MAX).unwrap();
     let hex = |bytes: &[u8]| format!("{:032x}", u128::from_be_bytes(bytes.try_into().unwrap()));
     let golden = [
-        "726166746c6f670a02000000b43678a1",
+        "726166746c6f670a03000000b43678a1",
         "ed5e0000000000000000000000000000",
         "01000000000000000100000000000000",
         "a010000000000000a000000000000000",
@@ -441,53 +465,15 @@ fn log_format_is_stable() {
         "01000000000000000000000000000000",
         "00000000000000000000000000000000",
         "00000000000000000000000000000000",
-        "040000007fe12295192ca1d500000002",
+        "0600000093171ab8349246aa00000002",
         "01000000000000000000000000000001",
-        "12000000ca5b2f4abb817b2400000002",
+        "14000000be834887bb003efb00000002",
         "02000101010100020101000102010301",
         "01020300000000000000000000000001",
     ];
     let lines: Vec<String> = bytes[..208].chunks(16).map(hex).collect();
     assert_eq!(lines, golden, "{lines:#?}");
-    assert!(bytes[208..].iter().all(|byte| *byte == 0));
-}
-
-/// A log of format 1 can be opened. New records are written in the current format.
-#[test]
-fn a_log_of_format_1_opens() {
-    let lines = [
-        "726166746c6f670a0100000001305fa9",
-        "ed5e0000000000000000000000000000",
-        "01000000000000000100000000000000",
-        "0010000000000000a000000000000000",
-        "00000000000000000000000000000000",
-        "01000000000000000000000000000000",
-        "00000000000000000000000000000000",
-        "00000000000000000000000000000000",
-        "040000007fe122959252ecb000000000",
-        "01000000000000000000000000000000",
-        "12000000ca5b2f4a30ff364100000000",
-        "02000101010100020101000102010301",
-        "02030000000000000000000000000000",
-    ];
-    let mut bytes: Vec<u8> =
-        lines.iter().flat_map(|line| u128::from_str_radix(line, 16).unwrap().to_be_bytes()).collect();
-    bytes.resize(4096, 0);
-    let disk = MemoryDisk::default();
-    disk.create("log-0000000000000001").unwrap().write_at(0, &bytes).unwrap();
-    let mut opened = open(&disk).unwrap();
-    let mut expected = Durable::default();
-    for write in [vote(1), log(1, 0, &[0, 3])] {
-        expected.apply(&write);
-    }
-    assert_eq!(opened.durable, expected);
-    opened.wal.write(&[vote(2)]).unwrap();
-    assert_eq!(open(&disk).unwrap().durable.term, Term(2));
-    assert_eq!(
-        disk.read("log-0000000000000001", u64::MAX).unwrap()[8],
-        2,
-        "the segment is rewritten in format 2"
-    );
+    assert!(bytes[208..].iter().all(|byte| *byte == FREE));
 }
 
 /// Measures the speed of a disk: `cargo test --release -p raftlab-node measure_write -- --ignored --nocapture`. Set

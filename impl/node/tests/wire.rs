@@ -10,6 +10,7 @@ use raftlab_core::{
     AppendResult, Body, Change, Command, Config, Durable, Entry, Index, Input, LogId, Membership, Message,
     NodeId, Payload, Raft, Round, Span, Term, Time, Timer, Voters,
 };
+use raftlab_node::amnesia::{Claims, WriteId};
 use raftlab_node::wire::{
     Arrival, Arrivals, Codec, DATAGRAM_BYTES_MAX, Dropped, Header, InFlight, Key, Limits, Received,
     RoundTrip, SERVERS_MAX, Stamps, WINDOW, coalesce,
@@ -35,7 +36,12 @@ fn encoded(from: &Codec, message: &Message) -> Vec<u8> {
 }
 
 const STAMPS: Stamps = Stamps { sent: u32::MAX, echo: 3, held: 4 };
-const HEADER: Header = Header { receiver_incarnation: 6, sequence: 5, stamps: STAMPS };
+const CLAIMS: Claims = Claims {
+    last: WriteId { incarnation: 77, number: 9 },
+    earlier: WriteId { incarnation: 70, number: 8 },
+    of_receiver: WriteId { incarnation: 6, number: 4 },
+};
+const HEADER: Header = Header { receiver_incarnation: 6, sequence: 5, stamps: STAMPS, claims: CLAIMS };
 
 fn decode(to: &Codec, bytes: &[u8]) -> Result<Received, Dropped> {
     to.decode(bytes)
@@ -138,7 +144,7 @@ proptest! {
     #[test]
     fn random_bytes_with_a_valid_header_cause_no_panic(noise in vec(any::<u8>(), 0..300)) {
         let mut bytes = encoded(&codec(N1, KEY), &Message { term: Term(1), body: Body::NewerTerm });
-        bytes.truncate(76);
+        bytes.truncate(124);
         bytes.extend(noise);
         if let Ok(Received { message: Some(message), .. }) = decode(&codec(N2, KEY), &sealed(bytes)) {
             let again = encoded(&codec(N1, KEY), &message);
@@ -265,9 +271,9 @@ fn every_reason_for_dropping_occurs() {
     for (bytes, reason) in &dropped {
         assert_eq!(decode(&codec(N2, KEY), bytes), Err(*reason));
     }
-    assert_eq!(decode(&codec(N2, KEY), &good[..91]), Err(Dropped::Short));
+    assert_eq!(decode(&codec(N2, KEY), &good[..139]), Err(Dropped::Short));
     // The remaining reasons depend on earlier datagrams.
-    let later = [Dropped::Replayed, Dropped::OtherIncarnation];
+    let later = [Dropped::Replayed, Dropped::OtherIncarnation, Dropped::LostData];
     assert_eq!([&dropped.map(|(_, reason)| reason)[..], &later].concat(), Dropped::ALL);
     let names: BTreeSet<_> = Dropped::ALL.iter().map(|reason| reason.name()).collect();
     assert_eq!(names.len(), Dropped::ALL.len());
@@ -384,7 +390,7 @@ fn datagram_format_is_stable() {
         .map(|chunk| chunk.iter().fold(String::new(), |text, byte| format!("{text}{byte:02x}")))
         .collect();
     let golden = [
-        "7261667402000000",
+        "7261667403000000",
         "edfe000000000000",
         "0000000000000000",
         "0100000000000000",
@@ -393,7 +399,13 @@ fn datagram_format_is_stable() {
         "0600000000000000",
         "0500000000000000",
         "ffffffff03000000",
-        "04000000ffffffff",
+        "040000004d000000",
+        "0000000009000000",
+        "0000000046000000",
+        "0000000008000000",
+        "0000000006000000",
+        "0000000004000000",
+        "00000000ffffffff",
         "ffffffffff0104ff",
         "ffffffffffffffff",
         "01ffffffffffffff",
@@ -403,8 +415,8 @@ fn datagram_format_is_stable() {
         "01020707ffffffff",
         "ffffffffff01ffff",
         "ffffffffffffff01",
-        "bef762314aaec9e6",
-        "286ca45e2701d3d5",
+        "bd35895140132834",
+        "6f491ac53a62bb28",
     ];
     assert_eq!(lines, golden, "{lines:#?}");
 }

@@ -15,7 +15,7 @@
 //!
 //! **Errors.** If the disk fails, or a leader sends an invalid snapshot, the whole process stops, and
 //! [`Process::join`] returns why. Everything that was acknowledged is on disk, and the next start continues from
-//! there.
+//! there. It also stops if a peer proves that the log has lost data ([`amnesia`](raftlab_node::amnesia)).
 
 mod core_thread;
 mod disk_thread;
@@ -38,7 +38,8 @@ use std::sync::mpsc::{channel, sync_channel};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use raftlab_core::{Config, Durable, Message, NodeId, Span, Term, Time, Write};
+use raftlab_core::{Config, Message, NodeId, Span, Term, Time};
+use raftlab_node::amnesia::{Amnesia, AmnesiaGuard};
 use raftlab_node::chaos::{ChaosRequest, DiskFault, FaultCounters};
 use raftlab_node::clock::Clock;
 use raftlab_node::disk::{Directory, FaultyDirectory, SharedDiskFault, create_durably};
@@ -143,6 +144,7 @@ enum Input {
     Request(Request, Respond),
     Written(Result<Written, WriteError>),
     Snapshot(Event),
+    Amnesia(Amnesia),
     Pause(Duration),
     Clock { rate_ppm: Option<u64>, jump_us: i64 },
     Stop,
@@ -156,7 +158,7 @@ impl Input {
             Input::Written(_) => "written",
             Input::Snapshot(_) => "snapshot",
             Input::Pause(_) | Input::Clock { .. } => "fault",
-            Input::Stop => "stop",
+            Input::Stop | Input::Amnesia(_) => "stop",
         }
     }
 }
@@ -179,18 +181,20 @@ impl Process {
         let (fired, is_stopping) = (Arc::new(FaultCounters::default()), Arc::new(AtomicBool::new(false)));
         let (disk, profile) = open_disk(&options, &fired, &is_stopping)?;
         let identity = Identity { cluster: options.cluster, server: own };
-        let Opened { mut wal, recovery, .. } = Wal::open(disk, identity, SEGMENT_BYTES)?;
-        let durable = durable_state(&mut wal, &options.config)?;
+        let Opened { mut wal, durable, recovery } = Wal::open(disk, identity, SEGMENT_BYTES)?;
+        warn_of_promise(durable.promise, &options.config);
         initial_members::check(&options.data_dir, &options.config, options.allow_other_members)?;
         let socket = open_socket(listen).map_err(|error| StartError::Listen { address: listen, error })?;
         let incarnation = incarnation::next(&options.data_dir)?;
+        let amnesia =
+            AmnesiaGuard::start(&mut wal, incarnation, options.settings.timing).map_err(OpenError::from)?;
         let codec = Codec::new(options.cluster, own, incarnation, key.clone(), options.limits);
         let store = Store::new(SESSIONS_MAX, Peers::default());
         let seed = options.settings.seed;
         let (journal, observer) = open_journal(options.record.as_deref(), identity)?;
         let (config, settings) = (options.config.clone(), options.settings);
         let (node, first) = Node::recover_with_observer(config, durable, store, settings, Time(0), observer)?;
-        let shared = Arc::new(Shared::new(Status::of(&node), seed, fired, profile, is_stopping));
+        let shared = Arc::new(Shared::new(Status::of(&node), amnesia, seed, fired, profile, is_stopping));
         let run = Process::run(options, recovery, (socket, codec, key), shared, (wal, node, first, journal));
         run.map_err(|error| StartError::Listen { address: listen, error })
     }
@@ -301,17 +305,9 @@ impl Process {
     }
 }
 
-/// Returns the contents of the log, including the promise not to vote that may still bind this server.
-///
-/// Logs of earlier versions contain no promise, although the server may have made one just before its upgrade. So this
-/// function adds one to such a log.
-fn durable_state(wal: &mut disk_thread::Log, config: &Config) -> Result<Durable, StartError> {
-    let own = config.lease().map_or(Span(0), |lease| lease.promise);
-    let Durable { promise, term, .. } = *wal.durable();
-    if promise == Span(0) && term > Term(0) && own > Span(0) {
-        wal.write(&[Write::Promise(own)]).map_err(OpenError::from)?;
-    }
-    if promise > own {
+/// Warns if a promise not to vote, made before this start, binds the server for longer than its settings suggest.
+fn warn_of_promise(promise: Span, config: &Config) {
+    if promise > config.lease().map_or(Span(0), |lease| lease.promise) {
         let promise = Duration::from_micros(promise.0);
         tracing::warn!(
             ?promise,
@@ -319,7 +315,6 @@ fn durable_state(wal: &mut disk_thread::Log, config: &Config) -> Result<Durable,
              settings ask for: until that time has passed, it neither votes nor starts an election"
         );
     }
-    Ok(wal.durable().clone())
 }
 
 /// Binds the address for other servers.

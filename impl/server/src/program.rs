@@ -4,7 +4,7 @@
 //! |---|---|
 //! | 0 | stopped by Ctrl-C or SIGTERM |
 //! | 2 | invalid flags |
-//! | 65 | a damaged log, or a wrong key file |
+//! | 65 | a log that is damaged or has lost data, or a wrong key file |
 //! | 70 | a bug: a thread panicked |
 //! | 74 | an I/O error (a port, a directory, a full disk), or the server did not stop in time |
 
@@ -76,7 +76,7 @@ impl Failure {
                 | StartError::Log(OpenError::Io { .. }),
             ) => 74,
             Failure::End(EndError::Panic) => 70,
-            Failure::Start(_) | Failure::End(EndError::Snapshot(_)) => 65,
+            Failure::Start(_) | Failure::End(EndError::Snapshot(_) | EndError::Amnesia(..)) => 65,
         }
     }
 }

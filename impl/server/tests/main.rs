@@ -5,8 +5,10 @@ mod connections;
 mod flags;
 mod guard;
 mod limits;
+mod lost_data;
 mod process;
 mod program;
+mod refusals;
 mod support;
 
 use std::process::Command;

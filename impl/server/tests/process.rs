@@ -6,15 +6,13 @@ use std::sync::atomic::Ordering;
 use std::sync::mpsc::channel;
 use std::time::{Duration, Instant};
 
-use raftlab_core::{Config, Features, Lease, NodeId, ReadMode, Request, Sequence, SessionId, Span, Voters};
+use raftlab_core::{Config, Features, NodeId, Request, Sequence, SessionId, Span, Voters};
 use raftlab_node::chaos::{ChaosRequest, DiskFault};
-use raftlab_node::disk::Directory;
 use raftlab_node::kv::{Bytes, Command, Operation, Outcome};
 use raftlab_node::node::{self, Reply, Settings};
 use raftlab_node::peers::{Address, Peers};
 use raftlab_node::replica::DiskIo;
 use raftlab_node::timers::Timing;
-use raftlab_node::wal::{Identity, SEGMENT_BYTES, Wal};
 use raftlab_node::wire::{Key, KeyError, Limits};
 use raftlab_server::process::{Handle, Options, Process, StartError};
 
@@ -271,36 +269,6 @@ fn no_wake_up_is_lost() {
         });
     });
     process.stop().unwrap();
-    std::fs::remove_dir_all(dir).unwrap();
-}
-
-/// A server of an earlier version promised its leader not to vote for a while, but did not save the promise.
-#[test]
-fn a_log_without_a_promise_gets_the_longest_possible_one() {
-    let dir = std::env::temp_dir().join(format!("raftlab-process-promise-{}", std::process::id()));
-    let mut peers = Peers::default();
-    peers.insert(NodeId(1), Address { peer: free_address(), http: None });
-    let options = |incarnation| options(1, &peers, &dir, DiskIo::Parallel, incarnation);
-    let promised = || {
-        let disk = Directory::open(dir.join("1/log")).unwrap();
-        let identity = Identity { cluster: 0xc1, server: NodeId(1) };
-        Wal::open(disk, identity, SEGMENT_BYTES).unwrap().wal.durable().promise
-    };
-    let process = Process::start(options(1)).unwrap();
-    let end = Instant::now() + Duration::from_secs(20);
-    while process.handle().status().role != "leader" {
-        assert!(Instant::now() < end, "{:?}", process.handle().status());
-        std::thread::sleep(Duration::from_millis(5));
-    }
-    process.stop().unwrap();
-    assert_eq!(promised(), Span(0));
-
-    let lease = Lease { promise: Span(300_000), drift: Span(30_000) };
-    let mut with_leases = options(2);
-    let features = Features { reads: ReadMode::Lease(lease), ..with_leases.config.features() };
-    with_leases.config = with_leases.config.with(features);
-    Process::start(with_leases).unwrap().stop().unwrap();
-    assert_eq!(promised(), lease.promise);
     std::fs::remove_dir_all(dir).unwrap();
 }
 

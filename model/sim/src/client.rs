@@ -260,8 +260,14 @@ impl Client {
             AttemptResult::Reply(Reply::Done(_, Outcome::Done { response, .. })) => {
                 Some(ClientResponse::Done(response.clone()))
             }
-            AttemptResult::Reply(Reply::Done(..) | Reply::Transferring(_)) if is_reconfiguring => {
+            AttemptResult::Reply(Reply::Done(..)) if is_reconfiguring => Some(ClientResponse::Changed),
+            AttemptResult::Reply(Reply::Transferring(to))
+                if request.request == ClientRequest::Transfer(*to) =>
+            {
                 Some(ClientResponse::Changed)
+            }
+            AttemptResult::Reply(Reply::WasRemoved(server)) => {
+                Some(ClientResponse::NotDone(format!("{server} was removed, and a name is never used twice")))
             }
             AttemptResult::Reply(Reply::Value(pair)) => {
                 Some(ClientResponse::Value(pair.as_ref().map(|pair| pair.value.clone())))

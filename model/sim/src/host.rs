@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use raftlab_core::{Config, ConfigError, Index, NodeId, Time, Write};
+use raftlab_node::amnesia::{Amnesia, AmnesiaGuard};
 use raftlab_node::disk::{Fault, MemoryDisk};
 use raftlab_node::kv::{RestoreError, Store};
 use raftlab_node::node::{Node, Output, Settings};
@@ -19,6 +20,8 @@ use crate::host_bugs::{HostBugs, NoBugs};
 pub struct Host {
     /// Core, state machine and timers.
     pub node: Node,
+    /// Guard against lost data. Its clock is the server's own.
+    pub amnesia: AmnesiaGuard,
     wal: Wal<MemoryDisk>,
     disk: MemoryDisk,
     /// Batch that the disk is writing.
@@ -55,10 +58,13 @@ pub enum EndError {
     /// A leader sent an invalid snapshot.
     #[error(transparent)]
     Snapshot(#[from] RestoreError),
+    /// A peer has proved that the log lacks writes that were synced.
+    #[error(transparent)]
+    Amnesia(#[from] Amnesia),
 }
 
 impl Host {
-    /// Starts a server from the contents of its disk.
+    /// Starts a server from the contents of its disk. `incarnation` counts its starts, from 1.
     ///
     /// If the log is valid, `observer` is called and returns an observer for the core.
     ///
@@ -68,15 +74,18 @@ impl Host {
     pub fn start(
         disk: MemoryDisk,
         (identity, segment_bytes): (Identity, u64),
+        incarnation: u64,
         config: Config,
         settings: Settings,
         now: Time,
         observer: impl FnOnce() -> Option<Box<dyn Observer>>,
     ) -> Result<(Host, Output), StartError> {
-        let opened = Wal::open(disk.clone(), identity, segment_bytes)?;
+        let mut opened = Wal::open(disk.clone(), identity, segment_bytes)?;
+        let amnesia =
+            AmnesiaGuard::start(&mut opened.wal, incarnation, settings.timing).map_err(OpenError::from)?;
         let (node, output) =
             Node::recover_with_observer(config, opened.durable, Store::default(), settings, now, observer())?;
-        Ok((Host { node, wal: opened.wal, disk, writing: None, bugs: Arc::new(NoBugs) }, output))
+        Ok((Host { node, amnesia, wal: opened.wal, disk, writing: None, bugs: Arc::new(NoBugs) }, output))
     }
 
     /// Gives the host these bugs.
@@ -109,8 +118,9 @@ impl Host {
     ///
     /// If the disk fails, or a leader has sent an invalid snapshot. The process must then end.
     pub fn finish(&mut self, now: Time) -> Result<Output, EndError> {
-        let bugs = Arc::clone(&self.bugs);
-        self.finish_by(now, |wal, writes| write(wal, writes, &*bugs))
+        let Some(batch) = self.writing.take() else { return Ok(Output::default()) };
+        let written = batch.write(|writes| self.write_with_ids(writes))?;
+        Ok(self.node.finish(now, written)?)
     }
 
     /// Finishes the writes in progress without syncing them, but reports them as durable.
@@ -161,12 +171,22 @@ impl Host {
         }
     }
 
+    /// Saves the writes that peers have announced, if they have waited long enough for a batch to take them along.
+    ///
+    /// # Errors
+    ///
+    /// If the disk fails.
+    pub fn save_if_due(&mut self, now: Time) -> Result<(), WriteError> {
+        if self.amnesia.is_save_due(now) { self.write_with_ids(&[]) } else { Ok(()) }
+    }
+
     /// Stops the process in an orderly way: writes in progress are finished. Returns the disk.
     pub fn stop(mut self) -> MemoryDisk {
         if let Some(batch) = self.writing.take() {
             // The process has stopped, so the result does not reach it.
-            let _ = batch.write(|writes| write(&mut self.wal, writes, &*self.bugs));
+            let _ = batch.write(|writes| self.write_with_ids(writes));
         }
+        let _ = self.write_with_ids(&[]);
         self.disk.process_exit()
     }
 
@@ -182,7 +202,7 @@ impl Host {
         if let Some(batch) = self.writing.take().filter(|_| operations > 0) {
             self.disk.inject_fault(operations + 1, Fault::Killed);
             // The process has been killed, so the result does not reach it.
-            let _ = batch.write(|writes| write(&mut self.wal, writes, &*self.bugs));
+            let _ = batch.write(|writes| self.write_with_ids(writes));
         }
         self.disk.process_exit()
     }
@@ -217,14 +237,15 @@ impl Host {
         });
         behind.filter(|behind| *behind < last)
     }
-}
 
-/// Writes a batch, subject to the bugs of the host.
-fn write(wal: &mut Wal<MemoryDisk>, writes: &[Write], bugs: &dyn HostBugs) -> Result<(), WriteError> {
-    let written = match bugs.writes_kept(writes) {
-        None => wal.write(writes),
-        Some(kept) if kept.is_empty() => Ok(()),
-        Some(kept) => wal.write(&kept),
-    };
-    if bugs.ignores_write_errors() { Ok(()) } else { written }
+    /// Writes a batch with the ids that the guard needs, subject to the bugs of the host.
+    fn write_with_ids(&mut self, writes: &[Write]) -> Result<(), WriteError> {
+        let known = self.amnesia.begin_write(!writes.is_empty());
+        let written = self.wal.write_with(self.bugs.writes_kept(writes).as_deref().unwrap_or(writes), &known);
+        if !self.bugs.ignores_write_errors() {
+            written?;
+        }
+        self.amnesia.finish_write(&known);
+        Ok(())
+    }
 }

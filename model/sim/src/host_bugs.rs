@@ -41,6 +41,12 @@ pub trait HostBugs: fmt::Debug + Send + Sync {
         false
     }
 
+    /// Returns whether the host never checks that it and its peers still have their data
+    /// ([`amnesia`](raftlab_node::amnesia)).
+    fn trusts_disks(&self) -> bool {
+        false
+    }
+
     /// Returns whether the host reads the clock before it waits for the next event, instead of after.
     fn reads_clock_too_early(&self) -> bool {
         false

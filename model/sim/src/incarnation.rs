@@ -6,13 +6,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raftlab_core::{Body, Index, Message, NodeId, Raft, Role, Span, Term, Time, Timer};
+use raftlab_node::amnesia::{Amnesia, Claims};
 use raftlab_node::chaos::{DiskFault, Fault, FaultCounters};
 use raftlab_node::disk::MemoryDisk;
 use raftlab_node::kv::Store;
 use raftlab_node::node::{Event, Node, Output, Reply, Request, RequestId};
 use raftlab_node::status::Status;
 use raftlab_node::syncs::SyncDurations;
-use raftlab_node::wire::coalesce;
+use raftlab_node::wire::{Received, coalesce};
 use raftlab_units::micros;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::RngCore;
@@ -56,6 +57,8 @@ pub enum Input {
     Event(Event),
     /// Message that a host bug checked on arrival and then postponed, with its sender.
     Deferred(NodeId, Message),
+    /// Proof that this server has lost data.
+    Amnesia(Amnesia),
     /// Request of a client: the client, the id of this attempt, and the request.
     Request(ClientId, u64, Request),
 }
@@ -90,6 +93,8 @@ type Seen = (Term, Discriminant<Role>, Option<NodeId>, Index, [u64; 2]);
 pub struct Outgoing {
     /// Messages to other servers.
     pub messages: Vec<(NodeId, Message)>,
+    /// Servers to greet, unless one of the messages goes to them.
+    pub greetings: Vec<NodeId>,
     /// Responses to clients: the client, its attempt, and the response.
     pub replies: Vec<(ClientId, u64, Reply)>,
     /// Incoming messages that a host bug has checked and postponed: the delay, the sender, and the message.
@@ -157,6 +162,30 @@ impl Incarnation {
         Ok(())
     }
 
+    /// Returns the claims for a datagram to `peer`. `local` is the reading of the server's clock.
+    pub fn claims(&mut self, peer: NodeId, local: Time) -> Claims {
+        self.host.amnesia.send(peer, local)
+    }
+
+    /// Checks the claims of a datagram. Returns the input for the core, if there is one.
+    pub fn accept(
+        &mut self,
+        Received { from, incarnation, header, message }: Received,
+        local: Time,
+    ) -> Option<Input> {
+        let checked = if self.bugs.trusts_disks() {
+            Ok(true)
+        } else {
+            self.host.amnesia.receive((from, incarnation), header.claims, local)
+        };
+        match checked {
+            Ok(is_intact) => {
+                Some(Input::Event(Event::Receive { from, message: message.filter(|_| is_intact)? }))
+            }
+            Err(proof) => Some(Input::Amnesia(proof)),
+        }
+    }
+
     /// Marks the write in progress as finished.
     pub fn finish_write(&mut self) {
         if let Some(writing) = &mut self.writing {
@@ -194,6 +223,10 @@ impl Incarnation {
             return out;
         }
         coalesce(&mut out.messages);
+        if self.takes_input() && !self.bugs.trusts_disks() {
+            out.greetings = self.host.amnesia.greetings(self.host.node.replica().raft().peers(), local);
+            out.greetings.retain(|peer| out.messages.iter().all(|(to, _)| to != peer));
+        }
         self.report_changes(&mut out);
         out
     }
@@ -212,7 +245,7 @@ impl Incarnation {
         }
         while self.takes_input() {
             let Some(input) = self.inbox.pop_front() else { break };
-            if let Some(event) = self.event_for(input, now, || disk.write_time(rng), out) {
+            if let Some(event) = self.event_for(input, now, || disk.write_time(rng), out)? {
                 self.step(local, event, out)?;
             }
         }
@@ -236,6 +269,10 @@ impl Incarnation {
             out.disk = disk.start_write(rng);
             self.writing = Some(Writing { since: now, is_done: false, stalls: out.disk.is_none() });
         }
+        // This write takes no time here, so it waits for a disk without faults.
+        if self.writing.is_none() && disk.fault == DiskFault::default() {
+            self.host.save_if_due(local)?;
+        }
         Ok(())
     }
 
@@ -246,14 +283,15 @@ impl Incarnation {
         now: Time,
         mut write_time: impl FnMut() -> Span,
         out: &mut Outgoing,
-    ) -> Option<Event> {
+    ) -> Result<Option<Event>, Amnesia> {
         let raft = self.host.node.replica().raft();
-        match input {
+        Ok(match input {
+            Input::Amnesia(proof) => return Err(proof),
             Input::Event(Event::Receive { from, mut message }) => {
                 self.bugs.corrupt_message(raft, &mut message);
                 if self.bugs.postpones(raft, from, &message) {
                     out.deferred.push((write_time(), from, message));
-                    return None;
+                    return Ok(None);
                 }
                 if self.bugs.replaces_entries_in_two_writes() {
                     self.replaces =
@@ -272,7 +310,7 @@ impl Incarnation {
                 self.tickets.insert(RequestId(self.request_id), (client, attempt));
                 Some(Event::Request(RequestId(self.request_id), ask))
             }
-        }
+        })
     }
 
     /// Passes an event to the core, and then the messages that a host bug injects.
@@ -358,7 +396,7 @@ impl Incarnation {
     fn into_parts(self) -> (Host, Vec<(ClientId, u64)>) {
         let asked = self.inbox.into_iter().filter_map(|input| match input {
             Input::Request(client, attempt, _) => Some((client, attempt)),
-            Input::Event(_) | Input::Deferred(..) => None,
+            Input::Event(_) | Input::Deferred(..) | Input::Amnesia(_) => None,
         });
         (self.host, self.tickets.into_values().chain(asked).collect())
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use raftlab_core::{Config, ConfigError, Features, Index, NodeId, Span, Term, Time, Voters, Write};
 use raftlab_node::chaos::{DiskFault, Fault, FaultCounters, Links};
 use raftlab_node::clock::Clock;
-use raftlab_node::disk::{self, Disk as _, MemoryDisk};
+use raftlab_node::disk::{self, MemoryDisk};
 use raftlab_node::metrics::Metrics;
 use raftlab_node::node::{Node, Settings};
 use raftlab_node::peers::Peers;
@@ -14,12 +14,12 @@ use raftlab_node::status::Status;
 use raftlab_node::syncs::SyncDurations;
 use raftlab_node::timers::Timing;
 use raftlab_node::traffic::Traffic;
-use raftlab_node::wal::{Identity, Wal};
+use raftlab_node::wal::{Damage, Identity, Wal};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::RngCore;
 
 use crate::client::ClientId;
-use crate::host::{Host, StartError};
+use crate::host::{EndError, Host, StartError};
 use crate::host_bugs::HostBugs;
 use crate::incarnation::{DiskCondition, Incarnation, Input, Outgoing};
 use crate::physics::Durations;
@@ -79,6 +79,22 @@ pub struct ServerEvent {
     pub text: String,
 }
 
+/// Reason why a server does not run although it should, if an injected fault explains it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Refusal {
+    /// Its log was damaged, and recovery refused it.
+    DamagedLog,
+    /// Its disk was replaced, and a peer proved that it has lost data.
+    Amnesia,
+}
+
+/// Injected faults that entitle a server to refuse to run.
+#[derive(Clone, Copy, Debug, Default)]
+struct Excuses {
+    log_is_damaged: bool,
+    disk_is_replaced: bool,
+}
+
 /// A server, running or not.
 #[derive(Debug)]
 pub struct Server {
@@ -88,6 +104,8 @@ pub struct Server {
     pub join_mode: JoinMode,
     /// Contents of the disk.
     disk: MemoryDisk,
+    /// Last copy of the disk.
+    pub(crate) copy: Option<MemoryDisk>,
     /// Faults injected into the disk.
     pub disk_fault: DiskFault,
     /// Clock, possibly faulty.
@@ -106,8 +124,13 @@ pub struct Server {
     pub leader_changes: u64,
     /// Number of successful starts, which is also the number of the latest incarnation.
     pub incarnations: u64,
-    /// Number of times that the process ended by itself, because of a disk error or an invalid snapshot.
+    /// Number of times that the process ended because of an injected write failure.
     pub ends: u64,
+    /// Reason why the server has refused to run since its last start, if an injected fault explains it.
+    pub refusal: Option<Refusal>,
+    /// First error that ended the process or prevented its start, and that no injected fault explains: a bug.
+    pub failure: Option<String>,
+    excuses: Excuses,
     /// Rate at which the clock will run after the current pause, in parts per million. `None` unless a host bug has
     /// stopped the clock for the pause.
     rate_before_ppm: Option<u64>,
@@ -131,6 +154,10 @@ impl Server {
             leader_changes: 0,
             incarnations: 0,
             ends: 0,
+            refusal: None,
+            failure: None,
+            excuses: Excuses::default(),
+            copy: None,
             rate_before_ppm: None,
             bugs,
             incarnation: None,
@@ -208,11 +235,42 @@ impl Server {
         if self.bugs.erases_rejected_log() && Wal::open(self.disk.clone(), log.0, log.1).is_err() {
             self.disk = MemoryDisk::default();
         }
-        let (host, first) = Host::start(self.disk.clone(), log, config, settings, local, observer)?;
+        let (host, first) =
+            Host::start(self.disk.clone(), log, self.incarnations + 1, config, settings, local, observer)?;
         let (incarnation, out) = Incarnation::begin(host, first, (now, local), Arc::clone(&self.bugs));
         self.incarnation = Some(incarnation);
         self.incarnations += 1;
         Ok(out)
+    }
+
+    /// Records the result of a start, and whether an injected fault explains its error.
+    pub(crate) fn note_start(&mut self, error: Option<&StartError>) {
+        match error {
+            // If there was damage, it was in a file that recovery does not need.
+            None => (self.refusal, self.excuses.log_is_damaged) = (None, false),
+            Some(StartError::Stalls(_)) => {}
+            Some(StartError::Log(_)) if self.excuses.log_is_damaged => {
+                self.refusal = Some(Refusal::DamagedLog)
+            }
+            Some(error) => {
+                _ = self.failure.get_or_insert_with(|| format!("{} did not start: {error}", self.id))
+            }
+        }
+    }
+
+    /// Records that the process ends by itself, and whether an injected fault explains that.
+    pub(crate) fn note_end(&mut self, error: &EndError) {
+        match error {
+            EndError::Disk(_) if self.disk.has_failed() => self.ends += 1,
+            EndError::Amnesia(_) if self.excuses.disk_is_replaced => self.refusal = Some(Refusal::Amnesia),
+            _ => _ = self.failure.get_or_insert_with(|| format!("{} ended: {error}", self.id)),
+        }
+    }
+
+    /// Replaces the disk of a stopped server.
+    pub(crate) fn replace_disk(&mut self, disk: MemoryDisk) {
+        self.disk = disk;
+        self.excuses = Excuses { disk_is_replaced: true, ..Excuses::default() };
     }
 
     /// Kills the process, possibly in the middle of a write. The machine keeps running. Returns the waiting clients.
@@ -241,24 +299,21 @@ impl Server {
         clients
     }
 
-    /// Flips one random bit in the log of a stopped server, in a byte that is not 0. Returns the file and the offset of
-    /// that byte, or `None` if the log is empty. If a host bug truncates corrupt logs, [truncates](Server::truncate)
-    /// the log instead.
-    pub(crate) fn rot(&mut self, segment_bytes: u64, rng: &mut ChaCha8Rng) -> Option<(String, usize)> {
+    /// Damages the log of a stopped server. Returns the file and the offset, or `None` if there is no log. If a host
+    /// bug truncates corrupt logs, [truncates](Server::truncate) the log instead.
+    pub(crate) fn rot(
+        &mut self,
+        damage: Damage,
+        segment_bytes: u64,
+        rng: &mut ChaCha8Rng,
+    ) -> Option<(String, usize)> {
         if self.bugs.truncates_at_corruption() {
             return self.truncate(segment_bytes, rng);
         }
-        let mut positions = Vec::new();
-        for name in self.disk.names().ok()? {
-            let bytes = self.disk.read(&name, u64::MAX).ok()?;
-            let held = bytes.iter().enumerate().filter(|(_, byte)| **byte != 0);
-            positions.extend(held.map(|(at, _)| (name.clone(), at)));
-        }
-        let drawn = usize::try_from(rng.next_u32()).unwrap_or(0);
-        let (name, at) = positions.get(drawn % positions.len().max(1))?.clone();
-        let bit = 1 << (rng.next_u32() % 8);
-        self.disk = self.disk.with_changed_file(&name, |bytes| bytes[at] ^= bit);
-        Some((name, at))
+        self.disk = self.disk.crash(|| true);
+        let place = damage.inject(&self.disk, usize::try_from(rng.next_u32()).unwrap_or(0)).ok()??;
+        self.excuses.log_is_damaged = true;
+        Some(place)
     }
 
     /// Truncates the log before one of its last entries. This is the effect of a host bug that mistakes a corrupt entry
@@ -313,7 +368,7 @@ impl Server {
         let Some(incarnation) = &mut self.incarnation else { return false };
         match incarnation.enqueue(input) {
             Ok(()) => return true,
-            Err(Input::Event(_) | Input::Deferred(..)) => self.traffic.overflowed(),
+            Err(Input::Event(_) | Input::Deferred(..) | Input::Amnesia(_)) => self.traffic.overflowed(),
             Err(Input::Request(..)) => self.refused += 1,
         }
         false

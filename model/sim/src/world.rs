@@ -209,6 +209,7 @@ impl World {
         let (watch, real) = (&mut self.watch, &self.real);
         let observer = || watch.server_started(id, incarnation, real);
         let started = server.start(config, &self.spec, self.now, &mut self.rng, observer);
+        server.note_start(started.as_ref().err());
         let out = started.inspect_err(|error| {
             if matches!(error, StartError::Snapshot(_)) {
                 self.watch.server_ended(id, incarnation, false);
@@ -374,10 +375,13 @@ impl World {
     }
 
     fn carry_out(&mut self, id: NodeId, out: Outgoing) {
-        let Outgoing { messages, replies, deferred, snapshot, disk, events, ended } = out;
+        let Outgoing { messages, greetings, replies, deferred, snapshot, disk, events, ended } = out;
         let Some(incarnation) = self.servers.get(&id).map(|server| server.incarnations) else { return };
         for (to, message) in messages {
             self.send(id, to, &message);
+        }
+        for to in greetings {
+            self.greet(id, to);
         }
         for (client, attempt, reply) in replies {
             self.answer(client, attempt, AttemptResult::Reply(reply));
@@ -401,7 +405,7 @@ impl World {
         }
         if let Some(error) = ended {
             self.note(id, "ended", error.to_string());
-            self.servers.entry(id).and_modify(|server| server.ends += 1);
+            self.servers.entry(id).and_modify(|server| server.note_end(&error));
             self.kill(id);
         }
     }

@@ -10,6 +10,7 @@ use raftlab_core::{
 use raftlab_node::chaos::LinkFault;
 use raftlab_node::kv::{Command, Operation};
 use raftlab_node::node::Request;
+use raftlab_node::wal::Damage;
 use raftlab_sim::{ClientRequest, ClientResponse, HostBugs, NoBugs, Spec, World};
 
 use crate::clients::{request, run_for};
@@ -215,7 +216,7 @@ fn a_corrupt_log_is_rejected_truncated_or_erased() {
         }
         let last = world.status(N1).unwrap().last;
         assert!(world.stop(N1));
-        world.flip_bit(N1).expect("the server has a log");
+        world.damage_log(N1, Damage::Bit).expect("the server has a log");
         let last_after = world.start(N1).ok().and_then(|()| world.status(N1)).map(|status| status.last);
         (last, last_after)
     };

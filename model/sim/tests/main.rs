@@ -1,5 +1,6 @@
 //! The integration tests of the simulator.
 
+mod amnesia;
 mod clients;
 mod host;
 mod host_bugs;

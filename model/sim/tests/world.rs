@@ -6,6 +6,7 @@ use raftlab_core::{Features, Lease, NodeId, ReadMode, Span, Time};
 use raftlab_node::chaos::{DiskFault, Fault, LinkFault};
 use raftlab_node::kv::{Bytes, Operation, Response};
 use raftlab_node::timers::Timing;
+use raftlab_node::wal::Damage;
 use raftlab_sim::host::StartError;
 use raftlab_sim::{ClientRequest, ClientResponse, JoinMode, NoBugs, Spec, World};
 
@@ -229,9 +230,9 @@ fn a_flipped_bit_is_detected_or_harmless() {
         elect_leader(&mut world);
         let client = world.client(None);
         request(&mut world, client, put("a", "1"));
-        assert_eq!(world.flip_bit(NodeId(1)), None, "the server is running");
+        assert_eq!(world.damage_log(NodeId(1), Damage::Bit), None, "the server is running");
         world.stop(NodeId(1));
-        assert!(world.flip_bit(NodeId(1)).is_some());
+        assert!(world.damage_log(NodeId(1), Damage::Bit).is_some());
         match world.start(NodeId(1)) {
             Err(StartError::Log(_)) => refused += 1,
             Err(other) => panic!("{other}"),

@@ -11,6 +11,7 @@ use raftlab_core::{
     AppendResult, Body, Command, Config, Durable, Entry, Features, Index, Input, Lease, LogId, Membership,
     Message, NodeId, Payload, Raft, ReadMode, Round, Snapshot, Span, Term, Time, Timer, Voters, Write,
 };
+use raftlab_node::amnesia::{Claims, WriteId};
 use raftlab_node::kv;
 use raftlab_node::wire::{
     Arrivals, Codec, DATAGRAM_BYTES_MAX, Dropped, Header, Key, Limits, RoundTrip, Stamps, coalesce,
@@ -78,7 +79,9 @@ fn datagram(source: &mut Source) -> Vec<u8> {
     let stamps = Stamps { sent: stamp(source), echo: stamp(source), held: stamp(source) };
     let message = message(source);
     let mut content = postcard::to_stdvec(&message).expect("a message has an encoding");
-    let header = Header { receiver_incarnation, sequence, stamps };
+    let mut write = || WriteId { incarnation: source.number(), number: source.number() };
+    let claims = Claims { last: write(), earlier: write(), of_receiver: write() };
+    let header = Header { receiver_incarnation, sequence, stamps, claims };
     let sent = codec(from, incarnation).encode(OWN, header, Some(message), &mut bytes);
     assert!(sent.is_some(), "the message fits into a datagram");
     match kind {

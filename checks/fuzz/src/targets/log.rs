@@ -9,6 +9,7 @@ use std::sync::{Arc, OnceLock};
 use raftlab_core::{
     Command, Durable, Entry, Index, LogId, Membership, NodeId, Payload, Snapshot, Span, Term, Voters, Write,
 };
+use raftlab_node::amnesia::KnownWrites;
 use raftlab_node::disk::{Disk, File, MemoryDisk};
 use raftlab_node::wal::{Identity, OpenError, Wal};
 
@@ -23,6 +24,8 @@ const SEGMENT_BYTES: u64 = 2048;
 const SEGMENT_HEAD_BYTES: usize = 128;
 /// Size of a block, in bytes. A record consists of blocks, and the first one is its head.
 const BLOCK_BYTES: usize = 16;
+/// Value of the bytes of a segment that no record uses.
+const FREE: u8 = 0xff;
 /// Size of the head of a snapshot, in bytes.
 const SNAPSHOT_HEAD_BYTES: usize = 40;
 
@@ -68,7 +71,7 @@ fn reason(error: &OpenError) -> &'static str {
         OpenError::Io { .. } => "rejected because of a disk error",
         OpenError::NoLog(_) => "rejected as a foreign directory",
         OpenError::Foreign { .. } => "rejected as another server's log",
-        OpenError::Newer { .. } => "rejected as a newer version",
+        OpenError::Format { .. } => "rejected as another version",
         OpenError::Damaged { .. } => "rejected as damaged",
         OpenError::Missing(_) => "rejected as incomplete",
         OpenError::Contradictory { .. } => "rejected as inconsistent",
@@ -104,7 +107,7 @@ fn noise(source: &mut Source) -> Files {
     let mut files = Files::new();
     for _ in 0..=source.below(3) {
         let (name, count) = (*source.one_of(&names), source.below(300));
-        let mut bytes = if source.coin() { b"raftlog\n\x01\0\0\0".to_vec() } else { Vec::new() };
+        let mut bytes = if source.coin() { b"raftlog\n\x03\0\0\0".to_vec() } else { Vec::new() };
         bytes.extend(source.bytes(count));
         files.insert(name.into(), bytes);
     }
@@ -153,9 +156,9 @@ fn forge_record(source: &mut Source, files: &mut Files) {
     if end > bytes.len() || payload.is_empty() {
         return;
     }
-    bytes[at..old_end.max(end)].fill(0);
+    bytes[at..old_end.max(end)].fill(FREE);
     if end != old_end {
-        bytes[at..].fill(0);
+        bytes[at..].fill(FREE);
     }
     let record = record(bytes, at, &payload);
     bytes[at..end].copy_from_slice(&record);
@@ -175,7 +178,7 @@ fn postcard_writes(source: &mut Source) -> Vec<u8> {
         }
     };
     let writes: Vec<Write> = (0..source.below(3)).map(|_| write(source)).collect();
-    postcard::to_stdvec(&writes).unwrap_or_default()
+    postcard::to_stdvec(&(writes, KnownWrites::default())).unwrap_or_default()
 }
 
 /// Changes the head of a segment and updates its checksum.
@@ -215,7 +218,7 @@ fn tear(source: &mut Source, files: &mut Files) {
     for sector in sectors.into_iter().filter(|_| source.coin()) {
         let from = at.max(sector * 512);
         let to = end.min((sector + 1) * 512);
-        bytes[from..to].fill(0);
+        bytes[from..to].fill(FREE);
     }
 }
 

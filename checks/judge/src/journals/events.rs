@@ -458,7 +458,10 @@ fn command_text(command: &kv::Command) -> String {
     let text = |bytes: &kv::Bytes| String::from_utf8_lossy(&bytes.0).into_owned();
     match command {
         kv::Command::Open | kv::Command::OpenLegacy => "session".to_string(),
-        kv::Command::Note { server, .. } => format!("address-of-{server}"),
+        kv::Command::Note { server, .. } | kv::Command::Prepare(kv::MemberChange::Add(server, _)) => {
+            format!("address-of-{server}")
+        }
+        kv::Command::Prepare(kv::MemberChange::Remove(server)) => format!("retire-{server}"),
         kv::Command::Execute { operation, .. } => match operation {
             Operation::Put { key, value } => format!("{}={}", text(key), text(value)),
             Operation::Delete { key } => format!("delete-{}", text(key)),

@@ -1,6 +1,6 @@
 //! Replays all servers of a run together, in the order of real time.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -53,6 +53,9 @@ pub struct Run {
     /// True if servers were restarted with other initial voters on purpose. Then a difference is no error.
     has_other_initial_voters: bool,
     has_host_bugs: bool,
+    replaced_disks: BTreeSet<NodeId>,
+    /// Records of incarnations that started from a replaced disk. They are replayed only if the server takes part.
+    held_back: BTreeMap<NodeId, Vec<(Position, Record)>>,
     without: Option<Rule>,
     /// Number of replayed steps at which the whole cluster is checked next.
     next_full_check: u64,
@@ -132,6 +135,8 @@ impl Run {
             initial_voters: None,
             has_other_initial_voters: options.has_other_initial_voters,
             has_host_bugs: options.has_host_bugs,
+            replaced_disks: options.replaced_disks.clone(),
+            held_back: BTreeMap::new(),
             without: options.without,
             highest_commit: Index(0),
             snapshots_taken: BTreeMap::new(),
@@ -268,14 +273,48 @@ impl Run {
     fn take(&mut self, id: NodeId) -> Result<(), Stop> {
         let Some(journal) = self.journals.get_mut(&id) else { return Ok(()) };
         let at = journal.position(id);
-        match journal.pop()? {
-            Some(Record::CoreStart(began)) => self.start(at, &began),
-            Some(Record::Step(taken, Some(outcome))) => {
-                self.step(at, taken, RecordedOutcome::Outcome(&outcome))
+        let Some(record) = journal.pop()? else { return Ok(()) };
+        match &record {
+            Record::CoreStart(began) if self.has_lost_data_on_purpose(id, began) => {
+                self.held_back.insert(id, Vec::new());
             }
-            Some(Record::Step(taken, None)) => self.step(at, taken, RecordedOutcome::Unrecorded),
-            Some(Record::Unfinished(taken)) => self.step(at, taken, RecordedOutcome::Panic),
-            Some(Record::Batch) => {
+            Record::CoreStart(_) => _ = self.held_back.remove(&id),
+            Record::Step(Step { input: Input::Receive { from, message }, .. }, _) => {
+                if !self.sent.has(*from, id, message) {
+                    self.replay_held_back(*from)?;
+                }
+                self.replay_held_back(id)?;
+            }
+            _ => {}
+        }
+        let Some(held_back) = self.held_back.get_mut(&id) else { return self.replay_record(at, record) };
+        held_back.push((at, record));
+        Ok(())
+    }
+
+    /// Returns whether a server starts from a disk that was replaced, and needs others to commit anything.
+    fn has_lost_data_on_purpose(&self, id: NodeId, began: &CoreStart) -> bool {
+        let Some(server) = self.servers.get(&id).filter(|_| self.replaced_disks.contains(&id)) else {
+            return false;
+        };
+        let (raft, _) = Raft::recover(server.raft.config().clone(), began.durable.clone());
+        !server.can_contain_after_crash(&began.durable)
+            && !raft.membership().voters().majority_satisfies(|voter| voter == id)
+    }
+
+    fn replay_held_back(&mut self, id: NodeId) -> Result<(), Stop> {
+        let mut records = self.held_back.remove(&id).into_iter().flatten();
+        records.try_for_each(|(at, record)| self.replay_record(at, record))
+    }
+
+    fn replay_record(&mut self, at: Position, record: Record) -> Result<(), Stop> {
+        let id = at.id;
+        match record {
+            Record::CoreStart(began) => self.start(at, &began),
+            Record::Step(taken, Some(outcome)) => self.step(at, taken, RecordedOutcome::Outcome(&outcome)),
+            Record::Step(taken, None) => self.step(at, taken, RecordedOutcome::Unrecorded),
+            Record::Unfinished(taken) => self.step(at, taken, RecordedOutcome::Panic),
+            Record::Batch => {
                 let batch = self.servers.get_mut(&id).map(Server::start_write);
                 match batch.unwrap_or(Err("a disk write starts before the server has started")) {
                     Ok(result) => {
@@ -291,7 +330,7 @@ impl Run {
                 }
                 Ok(())
             }
-            Some(Record::End { .. }) | None => Ok(()),
+            Record::End { .. } => Ok(()),
         }
     }
 

@@ -69,7 +69,7 @@ impl SteppedNode {
             Tick::Quorum => self.fire(Timer::Quorum, effects),
             Tick::Abandon => self.fire(Timer::Transfer, effects),
             Tick::Transfer(to) => self.request(Request::Transfer(to), effects),
-            Tick::Change(change) => self.request(Request::Change(change.change()), effects),
+            Tick::Change(change) => self.request(Request::ChangeAsInModel(change.change()), effects),
             Tick::Propose => {
                 let value = context.value.ok_or_else(|| Impossible("no client proposes a command".into()))?;
                 self.request(Request::Execute(translation::put(value)), effects)

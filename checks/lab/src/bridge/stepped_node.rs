@@ -142,7 +142,7 @@ impl SteppedNode {
         let timing = Timing::new(Span(1), election).map_err(|error| Impossible(error.to_string()))?;
         let settings = Settings { timing, seed: self.id.0, disk_io: DiskIo::Parallel, snapshot_entries: 0 };
         let (log, now) = ((identity, SEGMENT_BYTES), self.now());
-        let started = Host::start(disk, log, self.config.clone(), settings, now, || None);
+        let started = Host::start(disk, log, 1, self.config.clone(), settings, now, || None);
         let (host, output) =
             started.map_err(|error| Impossible(format!("{} does not start: {error}", self.id)))?;
         self.host = Some(host);

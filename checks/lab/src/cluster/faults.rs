@@ -12,7 +12,7 @@ use raftlab_node::chaos::{DiskFault, Fault as Counter};
 
 use super::{Cluster, LOOKS_EVERY};
 use crate::run::files::FaultLine;
-use crate::scenario::{Fault, Proposal, Target};
+use crate::scenario::{DataFault, Fault, Proposal, Target};
 
 /// Time to wait for a leader if a fault needs one.
 pub const LEADS_WITHIN: Duration = Duration::from_secs(5);
@@ -26,7 +26,7 @@ const KILL: &str = "kill";
 /// Counter of power cuts.
 const POWER_CUT: &str = "power_cut";
 
-/// Counter of logs with a flipped bit.
+/// Counter of logs that were damaged or replaced.
 const DISK_ROT: &str = "disk_rot";
 
 /// Injects a fault, or repairs one. If `is_required`, waits for a leader if the fault needs one, and the run fails if
@@ -110,8 +110,8 @@ fn check(cluster: &Cluster, fault: &mut Fault) -> Result<(), Failure> {
         {
             return Err(Failure::data(format!("{from} has no link to itself")));
         }
-        Fault::RotDisk(Target::Server(server)) if cluster.backend.is_up(*server) => {
-            let message = format!("{server} is running: `stop {server}` before you corrupt its log");
+        Fault::Data(Target::Server(server), _) if cluster.backend.is_up(*server) => {
+            let message = format!("{server} is running: `stop {server}` before you touch its disk");
             return Err(Failure::data(message));
         }
         Fault::Kill(Target::Server(server))
@@ -197,7 +197,9 @@ fn about(fault: &Fault) -> (&'static str, Vec<&'static str>) {
     let (verb, counters): (_, &[Counter]) = match fault {
         Fault::Kill(_) => return ("kill", vec![KILL]),
         Fault::CutPower(_) => return ("crash", vec![POWER_CUT]),
-        Fault::RotDisk(_) => return ("rot", vec![DISK_ROT]),
+        Fault::Data(_, DataFault::Copy) => ("copy", &[]),
+        Fault::Data(_, DataFault::Rot(_)) => return ("rot", vec![DISK_ROT]),
+        Fault::Data(_, DataFault::Wipe | DataFault::Restore) => return ("replace", vec![DISK_ROT]),
         Fault::Pause { .. } => ("pause", &[Counter::Pause]),
         Fault::Partition { .. } | Fault::Isolate(_) => ("link", &[Counter::LinkCut]),
         Fault::Link { fault, .. } => {

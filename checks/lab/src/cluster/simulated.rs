@@ -45,7 +45,7 @@ use crate::run::files::ServerDocument;
 use crate::run::measured::Sample;
 use crate::run::metrics;
 use crate::run::narrator::{Narrator, Where};
-use crate::scenario::{Injection, Load, Measure, Proposal};
+use crate::scenario::{DataFault, Injection, Load, Measure, Proposal};
 
 /// File with a hash of everything that happened: the same for every run with the same seed.
 pub const FINGERPRINT: &str = "fingerprint.txt";
@@ -132,9 +132,15 @@ pub fn inject(world: &mut World, operator: ClientId, injection: &Injection) -> O
             world.set_disk(*server, DiskFault::default());
             true
         }
-        Injection::FlipBit(server) => {
-            return world.flip_bit(*server).map(|(file, at)| format!("{file}, byte {at}"));
+        Injection::Data(server, DataFault::Rot(damage)) => {
+            return world.damage_log(*server, *damage).map(|(file, at)| format!("{file}, byte {at}"));
         }
+        Injection::Data(server, DataFault::Wipe) => world.wipe_disk(*server),
+        Injection::Data(server, DataFault::Copy) => {
+            world.copy_disk(*server);
+            true
+        }
+        Injection::Data(server, DataFault::Restore) => world.restore_disk(*server),
         Injection::Deliver(from, to, place) => world.deliver_early(*from, *to, place - 1),
         Injection::Drop(from, to, place) => world.lose(*from, *to, place - 1),
         Injection::Timeout(server) => world.fire_election_timer(*server),
@@ -167,6 +173,9 @@ fn no_effect(injection: &Injection) -> String {
                 "{messages} from {from} to {to} on the way: change the `wait` before this line, or keep messages on the \
                  way for longer with `link {from} {to} delay 300ms`"
             )
+        }
+        Injection::Data(server, DataFault::Restore) => {
+            format!("there is no copy: `copy-disk {server}` first")
         }
         Injection::Timeout(server) => format!("the election timer of {server} is not running"),
         _ => "this fault had no effect: the server is not running, or has no log yet".to_string(),

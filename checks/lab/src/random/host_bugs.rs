@@ -79,6 +79,11 @@ impl HostBugs for BuggyHost {
         self.0 == HostBug::WipedServerReturns
     }
 
+    /// The model's hosts have no guard against lost data. With one, a server would exit before its bug shows.
+    fn trusts_disks(&self) -> bool {
+        true
+    }
+
     fn reads_clock_too_early(&self) -> bool {
         self.0 == HostBug::NowSampledBeforeReceive
     }

@@ -30,7 +30,8 @@ pub fn run(plan: &Plan, weakening: Option<Weakening>) -> (Outcome, Option<Findin
 
 fn judge(outcome: &mut Outcome, weakening: Option<Weakening>) -> Option<Finding> {
     let incarnations = std::mem::take(&mut outcome.incarnations);
-    let report = journals::replay(incarnations, &Options::weakened(weakening));
+    let options = Options { replaced_disks: outcome.replaced_disks.clone(), ..Options::weakened(weakening) };
+    let report = journals::replay(incarnations, &options);
     if let Some(finding) = report.findings.first() {
         let property = finding.property.map_or("replay", |property| property).to_string();
         return Some(Finding { property, why: finding.to_string(), exit: report.exit });
@@ -40,6 +41,10 @@ fn judge(outcome: &mut Outcome, weakening: Option<Weakening>) -> Option<Finding>
     }
     if let Some(finding) = check_history(outcome) {
         return Some(finding);
+    }
+    if let Some(why) = &outcome.failure {
+        let property = "a server fails only because of a fault".into();
+        return Some(Finding { property, why: why.clone(), exit: exit::NOT_LIVE });
     }
     match &outcome.recovery {
         Recovery::Stuck(why) => {

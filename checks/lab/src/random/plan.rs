@@ -8,10 +8,11 @@ use std::time::Duration;
 use raftlab_core::{Features, Lease, ReadMode, Span};
 use raftlab_node::replica::DiskIo;
 use raftlab_node::timers::Timing;
+use raftlab_node::wal::Damage;
 use raftlab_sim::{Durations, Latency, Spec};
 use raftlab_units::micros;
 
-use crate::scenario::{Fault, Faults, Load, Random, Scenario, Script};
+use crate::scenario::{DataFault, Fault, Faults, Load, Random, Scenario, Script};
 
 /// A millisecond in microseconds.
 const MS: u64 = 1000;
@@ -21,6 +22,10 @@ const CLIENTS: u32 = 8;
 
 /// Requests per second of all clients together.
 const RATE: u32 = 100;
+
+/// Ways in which a server loses data that it has acknowledged.
+const LOSSES: [DataFault; 4] =
+    [DataFault::Wipe, DataFault::Restore, DataFault::Rot(Damage::Zeros), DataFault::Rot(Damage::LastSegment)];
 
 /// A random run before its start: settings, latencies, clients and faults.
 #[derive(Clone, Debug)]
@@ -43,6 +48,8 @@ pub struct Plan {
     pub faults: Vec<(Duration, Fault)>,
     /// Fault that the cluster must withstand after its recovery.
     pub check: RecoveryCheck,
+    /// Loss of one server's data that the cluster must withstand at the very end, if any.
+    pub loss: Option<DataFault>,
 }
 
 /// Check after the recovery: one fault that the cluster must withstand.
@@ -100,10 +107,22 @@ impl Plan {
             faults.episode(pause_ms);
         }
         let check = faults.random.choose(&RecoveryCheck::ALL);
+        let loss = faults.random.one_in(3).then(|| faults.random.choose(&LOSSES));
         let mut faults = faults.take();
         faults.retain(|(at, _)| *at < lasts);
         let lasts_us = micros(lasts);
-        Plan { seed, initial_voters, spec, durations, loads, is_client_per_server, lasts_us, faults, check }
+        Plan {
+            seed,
+            initial_voters,
+            spec,
+            durations,
+            loads,
+            is_client_per_server,
+            lasts_us,
+            faults,
+            check,
+            loss,
+        }
     }
 
     /// Returns the plan as a scenario. It has the same faults at the same times, but the default latencies of

@@ -1,8 +1,9 @@
 //! A random run: faults while clients are working, then repair and recovery.
 
 pub(super) mod recovery;
+mod replacement;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use raftlab_check::console::catch_panic;
 use raftlab_core::{Index, Membership, NodeId, Span, Time};
@@ -10,7 +11,7 @@ use raftlab_model::{Weakening, panic_message};
 use raftlab_node::chaos::FaultCount;
 use raftlab_node::journal::Record;
 use raftlab_node::kv::Operation as Command;
-use raftlab_sim::host::StartError;
+use raftlab_sim::server::Server;
 use raftlab_sim::{ClientId, ClientRequest, ClientResponse, JoinMode, NoObserver, World, WorldObserver};
 use raftlab_units::micros;
 
@@ -20,7 +21,7 @@ use super::memory::{Incarnations, Recorders};
 use super::plan::{Plan, RecoveryCheck};
 use crate::cluster::simulated::inject;
 use crate::cluster::simulated::workers::Workers;
-use crate::scenario::{Fault, Injection, Target};
+use crate::scenario::{DataFault, Fault, Injection, Target};
 use raftlab_judge::history::Operation;
 
 /// Timeout for the recovery after the repair: a client is served, and all servers agree.
@@ -53,6 +54,10 @@ pub struct Outcome {
     pub passed_us: u64,
     /// Faults that took effect, and how often.
     pub faults: BTreeMap<String, u64>,
+    /// Error of a server that ended or did not start, if no injected fault explains it.
+    pub failure: Option<String>,
+    /// Servers whose disk was replaced by an empty one or an old copy.
+    pub replaced_disks: BTreeSet<NodeId>,
     /// Message of the panic, if a core panicked.
     pub panicked: Option<String>,
     /// Result of the recovery after all faults were repaired.
@@ -94,6 +99,8 @@ pub fn run(plan: &Plan, weakening: Option<Weakening>, is_recorded: bool) -> Outc
     }
     let (fingerprint, events) = (run.world.fingerprint(), run.world.events());
     let (passed_us, check) = (run.world.now().0, run.check);
+    let failure = run.world.servers().find_map(|server| server.failure.clone());
+    let replaced_disks = std::mem::take(&mut run.replaced_disks);
     let operations = run.into_operations();
     Outcome {
         operations_count: operations.len() as u64,
@@ -103,6 +110,8 @@ pub fn run(plan: &Plan, weakening: Option<Weakening>, is_recorded: bool) -> Outc
         events,
         passed_us,
         faults,
+        failure,
+        replaced_disks,
         panicked,
         recovery,
         check,
@@ -120,8 +129,8 @@ pub(super) struct Run<'a> {
     operator: ClientId,
     /// Numbers of injected faults that the servers do not count themselves, by name.
     faults: BTreeMap<String, u64>,
-    /// Servers with a corrupt log. They never start again.
-    lost: Vec<NodeId>,
+    /// Servers whose disk was replaced by an empty one or an old copy.
+    replaced_disks: BTreeSet<NodeId>,
     check: Option<RecoveryCheck>,
     /// True once the clients send no new requests.
     pub(super) are_clients_done: bool,
@@ -153,8 +162,10 @@ impl<'a> Run<'a> {
             workers,
             operations: Vec::new(),
             operator,
-            faults: ["kill", "power_cut", "disk_rot"].map(|fault| (fault.to_string(), 0)).into(),
-            lost: Vec::new(),
+            faults: ["kill", "power_cut", "disk_rot", "disk_replaced"]
+                .map(|fault| (fault.to_string(), 0))
+                .into(),
+            replaced_disks: BTreeSet::new(),
             check: None,
             are_clients_done: false,
         }
@@ -165,12 +176,14 @@ impl<'a> Run<'a> {
         let down: Vec<_> =
             self.world.servers().filter(|server| !server.is_up()).map(|server| server.id).collect();
         for server in down {
-            // A server that refuses to start with a corrupt log is lost for good. One with a stalled disk starts later.
-            let is_lost = matches!(self.world.start(server), Err(StartError::Log(_)));
-            if is_lost && !self.lost.contains(&server) {
-                self.lost.push(server);
-            }
+            // The server records whether an injected fault explains an error.
+            let _ = self.world.start(server);
         }
+    }
+
+    /// Returns whether a server refuses to run because of an injected fault of its data.
+    fn is_lost(&self, server: NodeId) -> bool {
+        self.world.server(server).is_some_and(|server| server.refusal.is_some())
     }
 
     /// Injects a fault. Does nothing if that is not possible now, for example because there is no leader.
@@ -189,7 +202,11 @@ impl<'a> Run<'a> {
             let counter = match injection {
                 Injection::Kill(_) => "kill",
                 Injection::CutPower(_) => "power_cut",
-                Injection::FlipBit(_) => "disk_rot",
+                Injection::Data(_, DataFault::Rot(_)) => "disk_rot",
+                Injection::Data(server, DataFault::Wipe | DataFault::Restore) => {
+                    self.replaced_disks.insert(server);
+                    "disk_replaced"
+                }
                 _ => continue,
             };
             *self.faults.entry(counter.into()).or_default() += u64::from(had_effect);
@@ -207,15 +224,25 @@ impl<'a> Run<'a> {
             self.inject(fault);
         }
         self.pass(start + self.plan.lasts_us);
-        if self.is_flooded() { self.flooded() } else { self.recover() }
+        self.recover_and_check().err().unwrap_or(Recovery::Recovered)
+    }
+
+    /// Repairs everything, and then injects the faults that a healthy cluster must withstand.
+    fn recover_and_check(&mut self) -> Result<(), Recovery> {
+        self.recover()?;
+        self.check_recovery(self.plan.check)?;
+        self.plan.loss.map_or(Ok(()), |loss| self.check_replacement(loss))
     }
 
     /// Repairs everything. Then a client must be served, and all remaining servers must agree.
-    fn recover(&mut self) -> Recovery {
+    fn recover(&mut self) -> Result<(), Recovery> {
+        if self.is_flooded() {
+            return Err(self.flooded());
+        }
         self.world.heal();
         self.start_all();
         if !self.can_recover() {
-            return Recovery::Impossible;
+            return Err(Recovery::Impossible);
         }
         let began = self.world.now().0;
         let (deadline, mut has_outsiders) = (began + RECOVERS_WITHIN_US, true);
@@ -228,22 +255,20 @@ impl<'a> Run<'a> {
             if has_outsiders && until > began + RECOVERS_WITHIN_US / 2 {
                 // Check again: a membership change that waited for a paused leader may have been committed only now.
                 if !self.can_recover() {
-                    return Recovery::Impossible;
+                    return Err(Recovery::Impossible);
                 }
                 has_outsiders = false;
                 self.stop_outsiders();
             }
             let response = self.pass_for(until, client);
             if self.is_flooded() {
-                return self.flooded();
+                return Err(self.flooded());
             }
             if let Some(ClientResponse::Done(_)) = response {
                 served = self.newest_commit();
             }
             if served.is_some_and(|commit| self.agree(commit)) {
-                let (check, result) = self.check_recovery(self.plan.check);
-                self.check = check;
-                return result.map_or_else(Recovery::Violated, |()| Recovery::Recovered);
+                return Ok(());
             }
             if served.is_none() && !self.world.is_busy(client) {
                 self.world.request_with_timeout(client, put(), Span(RECOVERS_WITHIN_US));
@@ -251,7 +276,7 @@ impl<'a> Run<'a> {
         }
         let seconds = RECOVERS_WITHIN_US / 1_000_000;
         let what = if served.is_some() { "the servers do not agree" } else { "no client is served" };
-        Recovery::Stuck(format!("{what}, {seconds} s after the repair: {}", self.describe()))
+        Err(Recovery::Stuck(format!("{what}, {seconds} s after the repair: {}", self.describe())))
     }
 
     /// Returns whether servers exchange messages without end.
@@ -269,10 +294,9 @@ impl<'a> Run<'a> {
         rafts.max_by_key(|raft| raft.log().last()).map(|raft| raft.membership().clone())
     }
 
-    /// Returns whether a majority of the voters is running.
+    /// Returns whether injected faults of the data have left a majority of the voters.
     fn can_recover(&self) -> bool {
-        let up = |voter: NodeId| self.world.server(voter).is_some_and(raftlab_sim::server::Server::is_up);
-        self.newest().is_some_and(|members| members.voters().majority_satisfies(up))
+        self.newest().is_none_or(|members| members.voters().majority_satisfies(|voter| !self.is_lost(voter)))
     }
 
     /// Stops removed servers. A server that does not know of its removal would keep requesting votes.
@@ -287,14 +311,14 @@ impl<'a> Run<'a> {
 
     /// Returns the highest commitIndex of all running servers.
     fn newest_commit(&self) -> Option<Index> {
-        let nodes = self.world.servers().filter_map(raftlab_sim::server::Server::node);
+        let nodes = self.world.servers().filter_map(Server::node);
         nodes.map(|node| node.replica().raft().commit()).max()
     }
 
     /// Returns whether all members follow one leader, and have applied everything up to `commit`. Lost servers do not count.
     fn agree(&self, commit: Index) -> bool {
         let Some(leader) = self.leader().and_then(|leader| self.world.status(leader)) else { return false };
-        let servers = leader.membership.servers().filter(|server| !self.lost.contains(server));
+        let servers = leader.membership.servers().filter(|server| !self.is_lost(*server));
         let follows = |server: NodeId| {
             let Some(status) = self.world.status(server) else { return false };
             status.term == leader.term && status.leader == leader.leader && status.applied >= commit

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use raftlab_core::NodeId;
 use raftlab_node::chaos::{DiskFault, LinkFault};
+use raftlab_node::wal::Damage;
 use serde::{Deserialize, Serialize};
 
 /// A server, by name or by role.
@@ -94,8 +95,8 @@ pub enum Fault {
         /// Directory; by default a new one beside the old one.
         to: Option<PathBuf>,
     },
-    /// Flips one bit in a stopped server's log.
-    RotDisk(Target),
+    /// Damages, copies or replaces the data of a stopped server.
+    Data(Target, DataFault),
     /// Gives a server a wrong list of initial voters at its next start. No operator should do that.
     EditCluster {
         /// Server; an unknown one is added.
@@ -127,6 +128,20 @@ pub enum Fault {
     Propose(Proposal),
     /// Removes all faults from links, disks and clocks.
     Heal,
+}
+
+/// A fault of the data on a stopped server's disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum DataFault {
+    /// Damages the log.
+    Rot(Damage),
+    /// Empties the data directory, as a missing mount does.
+    Wipe,
+    /// Makes a copy of the log. This does no harm until the copy is restored.
+    Copy,
+    /// Replaces the log with its last copy.
+    Restore,
 }
 
 /// A membership change, or a transfer of leadership, that is requested from the leader.
@@ -164,8 +179,8 @@ pub enum Injection {
     ClockJump(NodeId, i64),
     /// Moves the log of a stopped server to this directory, or to a new one beside the old one.
     MoveLog(NodeId, Option<PathBuf>),
-    /// Flips one bit in the log of a stopped server.
-    FlipBit(NodeId),
+    /// Damages, copies or replaces the data of a stopped server.
+    Data(NodeId, DataFault),
     /// Lets a message on its way arrive now: sender, receiver, and its place, from 1 for the oldest.
     Deliver(NodeId, NodeId, usize),
     /// Drops a message in flight: sender, receiver, and its position on the link, from 1 for the oldest.
@@ -199,7 +214,7 @@ impl Fault {
             | Fault::CutPower(Some(server))
             | Fault::Isolate(server)
             | Fault::FailWrite(server)
-            | Fault::RotDisk(server)
+            | Fault::Data(server, _)
             | Fault::Timeout(server)
             | Fault::Pause { server, .. }
             | Fault::Disk { server, .. }
@@ -259,7 +274,7 @@ impl Fault {
             Fault::Skew { server, percent } => one(server, &|server| Injection::ClockRate(server, *percent)),
             Fault::Jump { server, ms } => one(server, &|server| Injection::ClockJump(server, *ms)),
             Fault::MoveLog { server, to } => one(server, &|server| Injection::MoveLog(server, to.clone())),
-            Fault::RotDisk(server) => one(server, &Injection::FlipBit),
+            Fault::Data(server, fault) => one(server, &|server| Injection::Data(server, *fault)),
             Fault::Deliver { from, to, place } => pair(from, to, *place, Injection::Deliver),
             Fault::Drop { from, to, place } => pair(from, to, *place, Injection::Drop),
             Fault::Timeout(server) => one(server, &Injection::Timeout),

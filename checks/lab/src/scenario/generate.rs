@@ -7,11 +7,12 @@ use std::time::Duration;
 
 use raftlab_core::NodeId;
 use raftlab_node::chaos::{DiskFault, LinkFault};
+use raftlab_node::wal::Damage;
 use raftlab_units::format::float;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 
-use super::{Fault, Proposal, Target};
+use super::{DataFault, Fault, Proposal, Target};
 
 /// Maximum drift of one clock in parts per million, if servers read by lease. Leases tolerate 10 % between the fastest
 /// and the slowest clock.
@@ -255,7 +256,8 @@ impl Faults {
             self.can_rot = false;
             let server = Target::Server(self.server());
             self.add(Fault::Kill(server));
-            self.add(Fault::RotDisk(server));
+            let damage = self.random.choose(&[Damage::Bit, Damage::Zeros, Damage::LastSegment]);
+            self.add(Fault::Data(server, DataFault::Rot(damage)));
         }
         self.wait(50, 1500);
         self.add(Fault::Start(None));

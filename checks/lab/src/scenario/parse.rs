@@ -6,12 +6,13 @@ use std::time::Duration;
 use raftlab_check::nearest::unknown;
 use raftlab_node::chaos::DiskFault;
 use raftlab_node::peers::server_name;
+use raftlab_node::wal::Damage;
 
 use super::error::{Mistake, ScenarioError};
 use super::words::{Word, Words};
 use super::{
-    Command, Expect, Expected, ExpectedOutcome, Fault, Group, Load, Member, Operate, Proposal, Scenario,
-    Step, Target, VERBS, Verb, Violation,
+    Command, DataFault, Expect, Expected, ExpectedOutcome, Fault, Group, Load, Member, Operate, Proposal,
+    Scenario, Step, Target, VERBS, Verb, Violation,
 };
 use super::{check, measure, options};
 
@@ -176,7 +177,10 @@ fn fault(verb: &str, words: &mut Words<'_>) -> Result<Fault, Mistake> {
             let to = words.peek().map(|_| words.next("a directory")).transpose()?;
             Fault::MoveLog { server, to: to.map(|word| PathBuf::from(word.text)) }
         }
-        "rot-disk" => Fault::RotDisk(words.target()?),
+        "rot-disk" => Fault::Data(words.target()?, DataFault::Rot(damage(words)?)),
+        "wipe-disk" => Fault::Data(words.target()?, DataFault::Wipe),
+        "copy-disk" => Fault::Data(words.target()?, DataFault::Copy),
+        "restore-disk" => Fault::Data(words.target()?, DataFault::Restore),
         "edit-cluster" => Fault::EditCluster { server: words.name()?, initial_voters: words.names()? },
         "deliver" => Fault::Deliver { from: words.target()?, to: words.target()?, place: place(words)? },
         "drop" => Fault::Drop { from: words.target()?, to: words.target()?, place: place(words)? },
@@ -185,6 +189,18 @@ fn fault(verb: &str, words: &mut Words<'_>) -> Result<Fault, Mistake> {
         // A test makes sure that every verb has an arm.
         _ => Fault::Heal,
     })
+}
+
+/// Parses a kind of damage. The default is a flipped bit.
+fn damage(words: &mut Words<'_>) -> Result<Damage, Mistake> {
+    let Some(word) = words.peek().map(|_| words.next("a kind of damage")).transpose()? else {
+        return Ok(Damage::Bit);
+    };
+    match word.text {
+        "zeros" => Ok(Damage::Zeros),
+        "last-segment" => Ok(Damage::LastSegment),
+        other => Err(Mistake::new(word.column, unknown("kind of damage", other, ["zeros", "last-segment"]))),
+    }
 }
 
 /// Parses the place of a message among those on its link. The default is 1, the oldest.

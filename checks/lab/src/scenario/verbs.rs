@@ -129,7 +129,25 @@ pub const VERBS: &[Verb] = &[
         "move-log SERVER [DIR]",
         "moves a log to another directory, off a faulty disk",
     ),
-    verb(Group::Fault, "rot-disk", "rot-disk SERVER", "flips one bit in a stopped server's log"),
+    verb(
+        Group::Fault,
+        "rot-disk",
+        "rot-disk SERVER [zeros|last-segment]",
+        "flips one bit in a stopped server's log, overwrites its end with zeros, or deletes its last file",
+    ),
+    verb(
+        Group::Fault,
+        "wipe-disk",
+        "wipe-disk SERVER",
+        "empties a stopped server's data directory, as a missing mount does",
+    ),
+    verb(Group::Fault, "copy-disk", "copy-disk SERVER", "makes a copy of a stopped server's log"),
+    verb(
+        Group::Fault,
+        "restore-disk",
+        "restore-disk SERVER",
+        "replaces a stopped server's log with that copy",
+    ),
     verb(
         Group::Fault,
         "edit-cluster",

@@ -4,9 +4,11 @@ use std::fmt;
 use std::time::Duration;
 
 use raftlab_node::chaos::{DiskFault, LinkFault, millis};
+use raftlab_node::wal::Damage;
 
 use super::{
-    Command, Expect, Expected, ExpectedOutcome, Fault, Load, Member, Operate, Proposal, Scenario, Target,
+    Command, DataFault, Expect, Expected, ExpectedOutcome, Fault, Load, Member, Operate, Proposal, Scenario,
+    Target,
 };
 
 impl fmt::Display for Scenario {
@@ -99,7 +101,14 @@ impl fmt::Display for Fault {
                 write!(f, "move-log {server}")?;
                 to.as_ref().map_or(Ok(()), |to| write!(f, " {}", to.display()))
             }
-            Fault::RotDisk(server) => write!(f, "rot-disk {server}"),
+            Fault::Data(server, fault) => match fault {
+                DataFault::Rot(Damage::Bit) => write!(f, "rot-disk {server}"),
+                DataFault::Rot(Damage::Zeros) => write!(f, "rot-disk {server} zeros"),
+                DataFault::Rot(Damage::LastSegment) => write!(f, "rot-disk {server} last-segment"),
+                DataFault::Wipe => write!(f, "wipe-disk {server}"),
+                DataFault::Copy => write!(f, "copy-disk {server}"),
+                DataFault::Restore => write!(f, "restore-disk {server}"),
+            },
             Fault::EditCluster { server, initial_voters } => {
                 let initial_voters: Vec<_> =
                     initial_voters.iter().map(|voter| Target::Server(*voter)).collect();

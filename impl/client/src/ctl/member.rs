@@ -68,9 +68,7 @@ async fn add(args: &AddArgs, common: &Common, output: &Output) -> Result<Members
         // The server may be a learner despite the error: this request may have taken effect, or an earlier
         // `ctl member add` ended before the promotion. Then continue with the promotion.
         Err(failure) => match current_members(&client, common).await {
-            Some(members)
-                if standing(&members, &server) == Some("learner") && !must_report(&failure, args) =>
-            {
+            Some(members) if is_learner_at(&members, args) && !must_report(&failure, args) => {
                 output.note(&format!("{server} is already a learner"));
                 members
             }
@@ -82,6 +80,12 @@ async fn add(args: &AddArgs, common: &Common, output: &Output) -> Result<Members
     }
     output.note(&format!("{server} is a learner; promoting it to a voter once it has caught up"));
     promote_when_caught_up(&mut client, &server, args.wait, common).await
+}
+
+/// Returns whether the server to add is a learner with the requested address.
+fn is_learner_at(members: &Members, args: &AddArgs) -> bool {
+    let member = members.members.iter().find(|member| member.server == args.server.to_string());
+    member.is_some_and(|member| member.standing == "learner" && member.peer == Some(args.peer))
 }
 
 /// Returns whether `ctl member add` must report `failure` although the server is already a learner. This is the case
@@ -117,7 +121,14 @@ async fn promote_when_caught_up(
                     failure.reason()
                 )));
             }
-            None => return Err(failure.into()),
+            // The promotion may have had no effect, but the command as a whole has had one.
+            None => {
+                return Err(Failure::Later(format!(
+                    "{server} was added as a learner, but its promotion failed ({}). See `ctl member list`, then try \
+                     `ctl member promote {server}`",
+                    failure.reason()
+                )));
+            }
         }
     }
 }

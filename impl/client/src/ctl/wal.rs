@@ -158,6 +158,10 @@ fn payload(entry: &Entry) -> String {
     let Payload::Command(command) = &entry.payload else { return entry.payload.to_string() };
     match kv::Command::decode(command) {
         Ok(kv::Command::Open | kv::Command::OpenLegacy) => "open".into(),
+        Ok(kv::Command::Prepare(kv::MemberChange::Add(server, address))) => {
+            format!("prepare to add {server} at {}", address.peer)
+        }
+        Ok(kv::Command::Prepare(kv::MemberChange::Remove(server))) => format!("prepare to remove {server}"),
         Ok(kv::Command::Note { server, address }) => format!("note {server} at {}", address.peer),
         Ok(kv::Command::Execute { request, operation }) => {
             let session = request.map_or(String::new(), |request| format!(" ({request})"));

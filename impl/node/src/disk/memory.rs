@@ -45,6 +45,8 @@ struct State {
     changes: Vec<(NameChange, CacheState)>,
     operations: u64,
     fault: Option<(u64, Fault)>,
+    /// True if an injected fault has made an operation of this process fail.
+    has_failed: bool,
     /// True if syncs do nothing, but report success.
     skips_syncs: bool,
 }
@@ -98,7 +100,13 @@ impl MemoryDisk {
     /// `self`.
     #[must_use]
     pub fn process_exit(&self) -> MemoryDisk {
-        MemoryDisk::of(State { operations: 0, fault: None, skips_syncs: false, ..self.state().clone() })
+        MemoryDisk::of(State {
+            operations: 0,
+            fault: None,
+            has_failed: false,
+            skips_syncs: false,
+            ..self.state().clone()
+        })
     }
 
     /// Creates a disk with this state, without the contents of files that have no name.
@@ -119,6 +127,11 @@ impl MemoryDisk {
     pub fn inject_fault(&self, operations: u64, fault: Fault) {
         let mut state = self.state();
         state.fault = Some((state.operations.saturating_add(operations), fault));
+    }
+
+    /// Returns whether an injected fault has made an operation of this process fail.
+    pub fn has_failed(&self) -> bool {
+        self.state().has_failed
     }
 
     /// Sets whether syncs report success without doing anything.
@@ -158,6 +171,7 @@ impl MemoryDisk {
         state.operations += 1;
         let now = state.operations;
         let fault = state.fault.filter(|(at, _)| *at == now).map(|(_, fault)| fault);
+        state.has_failed |= fault.is_some();
         (state, fault)
     }
 

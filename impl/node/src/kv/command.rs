@@ -31,7 +31,7 @@ pub enum Command {
         /// Operation.
         operation: Operation,
     },
-    /// Records the addresses of a server, before it joins.
+    /// Records the addresses of a member.
     Note {
         /// Name of the server.
         server: NodeId,
@@ -41,6 +41,17 @@ pub enum Command {
     /// Opens a session (dissertation 6.3). Its id is the index of this entry. If too many sessions are open, another
     /// one expires ([`Sessions::open`](raftlab_core::Sessions::open)).
     Open,
+    /// Describes the configuration entry that follows, which has only names. Takes effect with that entry, or never.
+    Prepare(MemberChange),
+}
+
+/// Part of a membership change that the store records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum MemberChange {
+    /// A server with these addresses is added.
+    Add(NodeId, Address),
+    /// A server is removed, and its name is never used again.
+    Remove(NodeId),
 }
 
 /// Operation on one key.
@@ -111,7 +122,7 @@ impl Command {
                 let len = |bytes: &Option<Bytes>| bytes.as_ref().map_or(0, |bytes| bytes.0.len());
                 key.0.len() + len(expected) + len(value)
             }
-            Command::Open | Command::OpenLegacy | Command::Note { .. } => 0,
+            Command::Open | Command::OpenLegacy | Command::Note { .. } | Command::Prepare(_) => 0,
         };
         AROUND_BYTES_MAX + bytes
     }

@@ -39,14 +39,16 @@ pub enum OpenError {
         /// Owner that was expected.
         expected: Identity,
     },
-    /// A newer version of the program wrote the log.
-    #[error("{file} has format {found}, but this program reads formats up to {known}: use a newer version")]
-    Newer {
+    /// Another version of the program wrote the log.
+    #[error(
+        "{file} has format {found}, but this program reads format {known}: use the version that wrote it"
+    )]
+    Format {
         /// Name of the file.
         file: String,
         /// Format of the file.
         found: u32,
-        /// Newest format that this program can read.
+        /// Format that this program reads.
         known: u32,
     },
     /// Data that had been synced is damaged.

@@ -4,7 +4,7 @@
 //!
 //! | last byte | block |
 //! |---|---|
-//! | 0 | never written: all 16 bytes are zero |
+//! | 255 | free space: all 16 bytes are 255 |
 //! | 1 | 15 bytes of a record's payload |
 //! | 2 | header of a record |
 //!
@@ -19,16 +19,14 @@
 //! | 3 | zero |
 //! | 1 | 2 |
 //!
-//! The payload is a batch of the core's writes, in postcard.
+//! The payload is a batch of the core's writes, followed by [`KnownWrites`](crate::amnesia::KnownWrites), in postcard.
 //!
 //! A header never crosses a sector boundary, so after a crash it is either complete or missing. Its checksum is valid
 //! only at its own offset in its own segment. So neither a copy nor a remnant of another segment looks like a valid
 //! header.
 //!
-//! Segments of format 1 have no block types: each block contains 16 bytes of payload, and a record header ends with 0.
-//! They can still be read.
-
-use std::borrow::Cow;
+//! Free space is not zeros, because zeros are what failing disks and repaired file systems return in place of lost
+//! data. Here they can never be taken for the end of the log.
 
 use crate::disk::SECTOR_BYTES;
 
@@ -38,32 +36,30 @@ const BLOCK_BYTES: usize = 16;
 /// Number of payload bytes in a block.
 const BLOCK_PAYLOAD_BYTES: usize = BLOCK_BYTES - 1;
 
+/// Value of every byte of a segment that no record has been written to.
+pub const FREE: u8 = 0xff;
+
 /// Type of a block with payload.
 const PAYLOAD: u8 = 1;
 
 /// Type of a block with a record header.
 const HEAD: u8 = 2;
 
-/// Values needed to write and check the records of one segment: the seed of their checksums, and the format.
+/// Seed of the checksums of record headers: the checksum of their segment's header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Seed {
-    /// Checksum of the segment header.
-    pub check: u32,
-    /// True if the segment has format 1, without block types.
-    pub is_unmarked: bool,
-}
+pub struct Seed(pub u32);
 
 /// Data found at an offset of a segment.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Found<'a> {
+pub enum Found {
     /// Complete record.
     Record {
         /// Payload of the record.
-        payload: Cow<'a, [u8]>,
+        payload: Vec<u8>,
         /// Offset of the next record.
         next: usize,
     },
-    /// Zeros up to the end of the segment.
+    /// Free space up to the end of the segment.
     End,
     /// Incomplete record, as a crash during a write can leave it.
     Torn,
@@ -74,17 +70,6 @@ pub enum Found<'a> {
 /// Returns the length of a whole record whose payload has this length.
 pub fn framed_len(payload: usize) -> usize {
     BLOCK_BYTES + payload.div_ceil(BLOCK_PAYLOAD_BYTES) * BLOCK_BYTES
-}
-
-impl Seed {
-    /// Returns the length of a whole record whose payload has this length, in a segment of this format.
-    fn framed_len(self, payload: usize) -> usize {
-        if self.is_unmarked {
-            BLOCK_BYTES + payload.next_multiple_of(BLOCK_BYTES)
-        } else {
-            framed_len(payload)
-        }
-    }
 }
 
 /// Appends a record with this payload to `bytes`. Its header is valid only at `offset` in the segment of `seed`.
@@ -111,9 +96,9 @@ fn head(seed: Seed, offset: u64, len: u32, payload: u32) -> [u8; BLOCK_BYTES] {
     let mut head = [0; BLOCK_BYTES];
     head[..4].copy_from_slice(&len.to_le_bytes());
     head[4..8].copy_from_slice(&payload.to_le_bytes());
-    let check = crc32c::crc32c_append(crc32c::crc32c_append(seed.check, &offset.to_le_bytes()), &head[..8]);
+    let check = crc32c::crc32c_append(crc32c::crc32c_append(seed.0, &offset.to_le_bytes()), &head[..8]);
     head[8..12].copy_from_slice(&check.to_le_bytes());
-    head[BLOCK_PAYLOAD_BYTES] = if seed.is_unmarked { 0 } else { HEAD };
+    head[BLOCK_PAYLOAD_BYTES] = HEAD;
     head
 }
 
@@ -125,24 +110,14 @@ fn head_at(segment: &[u8], seed: Seed, at: usize) -> Option<(usize, u32)> {
 }
 
 /// Extracts the payload of a record from the blocks after its header. Returns `None` if they are damaged or incomplete.
-fn unpack(blocks: &[u8], seed: Seed, (len, crc): (usize, u32)) -> Option<Cow<'_, [u8]>> {
-    let mut payload = Cow::Borrowed(blocks);
-    if !seed.is_unmarked {
-        let mut unmarked = Vec::with_capacity(blocks.len());
-        for block in blocks.chunks_exact(BLOCK_BYTES) {
-            let (bytes, mark) = block.split_at(BLOCK_PAYLOAD_BYTES);
-            (mark == [PAYLOAD]).then(|| unmarked.extend_from_slice(bytes))?;
-        }
-        payload = Cow::Owned(unmarked);
+fn unpack(blocks: &[u8], (len, crc): (usize, u32)) -> Option<Vec<u8>> {
+    let mut payload = Vec::with_capacity(blocks.len());
+    for block in blocks.chunks_exact(BLOCK_BYTES) {
+        let (bytes, mark) = block.split_at(BLOCK_PAYLOAD_BYTES);
+        (mark == [PAYLOAD]).then(|| payload.extend_from_slice(bytes))?;
     }
-    if !is_zero(&payload[len..]) || crc32c::crc32c(&payload[..len]) != crc {
-        return None;
-    }
-    match &mut payload {
-        Cow::Borrowed(payload) => *payload = &payload[..len],
-        Cow::Owned(payload) => payload.truncate(len),
-    }
-    Some(payload)
+    let is_padded = payload.drain(len..).all(|byte| byte == 0);
+    (is_padded && crc32c::crc32c(&payload) == crc).then_some(payload)
 }
 
 /// Reads the record at offset `at` of `segment`, a multiple of 16. If it is incomplete, decides whether a crash
@@ -150,18 +125,18 @@ fn unpack(blocks: &[u8], seed: Seed, (len, crc): (usize, u32)) -> Option<Cow<'_,
 ///
 /// A write begins only after the previous one was synced. So an incomplete record can come from a crash only if no
 /// valid record follows it and at least one of its sectors is missing. After a crash, a sector contains either what was
-/// written or what it contained before, which is zeros.
-pub fn read(segment: &[u8], seed: Seed, at: usize) -> Found<'_> {
+/// written or what it contained before, which is free space.
+pub fn read(segment: &[u8], seed: Seed, at: usize) -> Found {
     let Some(rest) = segment.get(at..).filter(|rest| !rest.is_empty()) else { return Found::End };
     let head = head_at(segment, seed, at);
-    let end = head.map(|(len, _)| at + seed.framed_len(len));
+    let end = head.map(|(len, _)| at + framed_len(len));
     if let (Some(head), Some(next)) = (head, end)
         && let Some(blocks) = segment.get(at + BLOCK_BYTES..next)
-        && let Some(payload) = unpack(blocks, seed, head)
+        && let Some(payload) = unpack(blocks, head)
     {
         return Found::Record { payload, next };
     }
-    if is_zero(rest) {
+    if is_free(rest) {
         return Found::End;
     }
     let mut later = (at + BLOCK_BYTES..segment.len()).step_by(BLOCK_BYTES);
@@ -172,8 +147,8 @@ pub fn read(segment: &[u8], seed: Seed, at: usize) -> Found<'_> {
         Some(end) if end > segment.len() => return Found::Damaged("it is longer than its segment"),
         Some(end) => lacks_a_sector(segment, at, end),
         // There is no valid record header. A crash explains that only if the header's sector was not written, so the
-        // rest of that sector must be zeros.
-        None => is_zero(&segment[at..end_of_sector(at).min(segment.len())]),
+        // rest of that sector must be free.
+        None => is_free(&segment[at..end_of_sector(at).min(segment.len())]),
     };
     if missing {
         Found::Torn
@@ -189,11 +164,11 @@ fn end_of_sector(at: usize) -> usize {
 /// Returns whether any sector of the record from `at` to `end` is missing. Ignores the sector with the header.
 fn lacks_a_sector(segment: &[u8], at: usize, end: usize) -> bool {
     let mut behind = (end_of_sector(at)..end).step_by(SECTOR_BYTES);
-    behind.any(|start| is_zero(&segment[start..end_of_sector(start).min(end)]))
+    behind.any(|start| is_free(&segment[start..end_of_sector(start).min(end)]))
 }
 
-fn is_zero(bytes: &[u8]) -> bool {
-    bytes.iter().all(|byte| *byte == 0)
+fn is_free(bytes: &[u8]) -> bool {
+    bytes.iter().all(|byte| *byte == FREE)
 }
 
 /// Returns the integer at offset `at`. All of it must be within `bytes`.

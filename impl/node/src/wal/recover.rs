@@ -5,8 +5,11 @@ use raftlab_core::{Durable, Entry, LogId, Span, Write, is_continuation};
 use super::Identity;
 use super::error::{OpenError, Recovery, Torn};
 use super::frame::{self, Found};
-use super::segment::{HEADER_BYTES, Header, UNFINISHED, segment_name, segment_number, snapshot_name};
+use super::segment::{
+    HEADER_BYTES, Header, UNFINISHED, marker_number, segment_name, segment_number, snapshot_name,
+};
 use super::snapshot;
+use crate::amnesia::KnownWrites;
 use crate::disk::Disk;
 
 /// Record with its position.
@@ -26,6 +29,8 @@ pub struct Record<'a> {
 pub struct Recovered {
     /// State from which the core starts.
     pub durable: Durable,
+    /// Ids of this server's writes, and of its peers'.
+    pub known: KnownWrites,
     /// Last segment, if there is one.
     pub last: Option<Last>,
     /// Files that are no longer needed.
@@ -54,6 +59,10 @@ pub fn recover<D: Disk>(
 ) -> Result<Recovered, OpenError> {
     let names = disk.names().map_err(OpenError::io("listing the directory"))?;
     let numbers: Vec<u64> = names.iter().filter_map(|name| segment_number(name)).collect();
+    let newest = names.iter().filter_map(|name| marker_number(name)).max();
+    if let Some(missing) = newest.filter(|newest| numbers.last() < Some(newest)) {
+        return Err(OpenError::Missing(segment_name(missing)));
+    }
     let Some(first) = first_needed(disk, identity, &numbers)? else {
         return new_log(names);
     };
@@ -85,7 +94,13 @@ fn new_log(names: Vec<String>) -> Result<Recovered, OpenError> {
         return Err(OpenError::NoLog(foreign.clone()));
     }
     let report = Recovery { is_new: true, ..Recovery::default() };
-    Ok(Recovered { durable: Durable::default(), last: None, leftovers: names, report })
+    Ok(Recovered {
+        durable: Durable::default(),
+        known: KnownWrites::default(),
+        last: None,
+        leftovers: names,
+        report,
+    })
 }
 
 /// Returns the number of the first segment that recovery must read: the last checkpoint, which needs no earlier one.
@@ -102,7 +117,7 @@ fn first_needed<D: Disk>(disk: &D, identity: Identity, numbers: &[u64]) -> Resul
 ///
 /// # Errors
 ///
-/// Returns an error if the header of this segment is damaged or has a newer format.
+/// Returns an error if the header of this segment is damaged or has another format.
 pub fn owner<D: Disk>(disk: &D) -> Result<Option<Identity>, OpenError> {
     let names = disk.names().map_err(OpenError::io("listing the directory"))?;
     let Some(file) = names.iter().rev().find(|name| segment_number(name).is_some()) else { return Ok(None) };
@@ -154,7 +169,7 @@ impl Recovered {
             snapshot: Some(header.snapshot).filter(|last| *last != LogId::ZERO),
             ..Recovery::default()
         };
-        Ok(Recovered { durable, last: None, leftovers: Vec::new(), report })
+        Ok(Recovered { durable, known: KnownWrites::default(), last: None, leftovers: Vec::new(), report })
     }
 
     fn segment<D: Disk>(
@@ -174,14 +189,14 @@ impl Recovered {
             let damaged = |what| OpenError::Damaged { file: file.clone(), offset: at as u64, record, what };
             match frame::read(&bytes, seed, at) {
                 Found::Record { payload, next } => {
-                    let writes = apply(&mut self.durable, &payload)
+                    let writes = apply(&mut self.durable, &mut self.known, &payload)
                         .ok_or_else(|| OpenError::Contradictory { file: file.clone(), record })?;
                     show(&Record { file: &file, offset: at as u64, record, writes: &writes });
                     self.report.records += 1;
                     self.report.bytes += (next - at) as u64;
                     at = next;
                     if is_last {
-                        payloads.push(payload.into_owned());
+                        payloads.push(payload);
                     }
                 }
                 Found::Damaged(what) => return Err(damaged(what)),
@@ -202,10 +217,11 @@ impl Recovered {
     }
 }
 
-/// Applies a record to `durable`, and returns its writes. Returns `None` if the record is invalid or contradicts
+/// Applies a record to `durable` and `known`, and returns its writes. Returns `None` if the record is invalid or contradicts
 /// earlier ones.
-fn apply(durable: &mut Durable, payload: &[u8]) -> Option<Vec<Write>> {
-    let (writes, rest) = postcard::take_from_bytes::<Vec<Write>>(payload).ok()?;
+fn apply(durable: &mut Durable, known: &mut KnownWrites, payload: &[u8]) -> Option<Vec<Write>> {
+    let ((writes, later), rest) = postcard::take_from_bytes::<(Vec<Write>, KnownWrites)>(payload).ok()?;
+    known.extend(&later);
     for write in writes.iter().filter(|_| rest.is_empty()) {
         let follows = match write {
             Write::Vote { .. } | Write::Promise(_) => true,

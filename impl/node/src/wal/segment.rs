@@ -1,6 +1,6 @@
 //! Header of a segment, and names of files.
 //!
-//! When a segment gets its name, it already has its full length, and its unused part is zero. So a truncated file is
+//! When a segment gets its name, it already has its full length, and its unused part is marked free. So a truncated file is
 //! recognized by its length. And appending a record does not change the file's length, which would make every sync
 //! write twice.
 //!
@@ -26,9 +26,8 @@ use super::frame::{Seed, u32_at};
 /// Length of the header.
 pub const HEADER_BYTES: usize = 128;
 
-/// Format of the segments that this program writes. It also reads format 1 ([`frame`](super::frame) explains the
-/// difference).
-pub const FORMAT: u32 = 2;
+/// Format of the segments that this program writes and reads.
+pub const FORMAT: u32 = 3;
 
 const MAGIC: &[u8; 8] = b"raftlog\n";
 
@@ -38,8 +37,6 @@ pub const UNFINISHED: &str = ".tmp";
 /// Header of a segment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Header {
-    /// Format of the segment.
-    pub format: u32,
     /// Cluster and server that the segment belongs to.
     pub identity: Identity,
     /// Number of the segment, from 1.
@@ -64,9 +61,23 @@ pub fn snapshot_name(last: LogId) -> String {
     format!("snapshot-{:016x}-{:016x}", last.index.0, last.term.0)
 }
 
+/// Returns the name of the empty file that shows that this segment has existed.
+pub fn marker_name(number: u64) -> String {
+    format!("newest-{number:016x}")
+}
+
 /// Parses the file name of a segment into its number.
 pub fn segment_number(name: &str) -> Option<u64> {
-    let digits = name.strip_prefix("log-").filter(|digits| digits.len() == 16)?;
+    number_after("log-", name)
+}
+
+/// Parses the file name of a marker into the number of its segment.
+pub fn marker_number(name: &str) -> Option<u64> {
+    number_after("newest-", name)
+}
+
+fn number_after(prefix: &str, name: &str) -> Option<u64> {
+    let digits = name.strip_prefix(prefix).filter(|digits| digits.len() == 16)?;
     u64::from_str_radix(digits, 16).ok()
 }
 
@@ -75,7 +86,7 @@ impl Header {
     pub fn encode(&self) -> [u8; HEADER_BYTES] {
         let mut bytes = [0; HEADER_BYTES];
         bytes[..8].copy_from_slice(MAGIC);
-        bytes[8..12].copy_from_slice(&self.format.to_le_bytes());
+        bytes[8..12].copy_from_slice(&FORMAT.to_le_bytes());
         bytes[16..32].copy_from_slice(&self.identity.cluster.to_le_bytes());
         let words = [
             self.identity.server.0,
@@ -98,7 +109,7 @@ impl Header {
     ///
     /// # Errors
     ///
-    /// Returns an error if the header is damaged or has a newer format.
+    /// Returns an error if the header is damaged or has another format.
     pub fn decode(file: &str, bytes: &[u8]) -> Result<Header, OpenError> {
         let damaged = |what| OpenError::Damaged { file: file.to_string(), offset: 0, record: 0, what };
         let head = bytes.get(..HEADER_BYTES).ok_or_else(|| damaged("its header is incomplete"))?;
@@ -106,14 +117,13 @@ impl Header {
             return Err(damaged("it is not a segment"));
         }
         let (found, check) = (u32_at(head, 8), u32_at(head, 12));
-        if found > FORMAT {
-            return Err(OpenError::Newer { file: file.to_string(), found, known: FORMAT });
+        if found != FORMAT && found != 0 {
+            return Err(OpenError::Format { file: file.to_string(), found, known: FORMAT });
         }
         if found == 0 || crc32c::crc32c(&head[16..]) != check {
             return Err(damaged("its header does not match its checksum"));
         }
         Ok(Header {
-            format: found,
             identity: identity_at(head, 16),
             number: u64_at(head, 40),
             len: u64_at(head, 48),
@@ -125,7 +135,7 @@ impl Header {
 
     /// Returns the input for the checksums of record headers.
     pub fn seed(&self) -> Seed {
-        Seed { check: crc32c::crc32c(&self.encode()[16..]), is_unmarked: self.format == 1 }
+        Seed(crc32c::crc32c(&self.encode()[16..]))
     }
 }
 

@@ -42,7 +42,7 @@ pub fn encode(identity: Identity, snapshot: &Snapshot) -> Vec<u8> {
 ///
 /// # Errors
 ///
-/// Returns an error if the file is damaged, belongs to another server, or has a newer format.
+/// Returns an error if the file is damaged, belongs to another server, or has another format.
 pub fn decode(identity: Identity, last: LogId, bytes: &[u8]) -> Result<Arc<Snapshot>, OpenError> {
     let file = snapshot_name(last);
     let damaged = |what| OpenError::Damaged { file: file.clone(), offset: 0, record: 0, what };
@@ -51,10 +51,10 @@ pub fn decode(identity: Identity, last: LogId, bytes: &[u8]) -> Result<Arc<Snaps
         return Err(damaged("it is not a snapshot"));
     }
     let (found, check) = (u32_at(head, 8), u32_at(head, 12));
-    if found > FORMAT {
-        return Err(OpenError::Newer { file, found, known: FORMAT });
+    if found != FORMAT {
+        return Err(OpenError::Format { file, found, known: FORMAT });
     }
-    if found != FORMAT || crc32c::crc32c(&bytes[16..]) != check {
+    if crc32c::crc32c(&bytes[16..]) != check {
         return Err(damaged("it does not match its checksum"));
     }
     let owner = identity_at(head, 16);

@@ -1,6 +1,6 @@
-//! Spare segment: a file of zeros, prepared in the background to become the next segment.
+//! Spare segment: a file of free space, prepared in the background to become the next segment.
 //!
-//! Filling a whole segment with zeros takes as long as hundreds of syncs, and no write should wait for it. So it is
+//! Filling a whole segment takes as long as hundreds of syncs, and no write should wait for it. So it is
 //! done in small parts between batches ([`Wal::prepare`](super::Wal::prepare)).
 //!
 //! If possible, a segment that is no longer needed after a snapshot is reused. Then only its used part must be
@@ -10,10 +10,10 @@
 use std::io;
 
 use super::segment::UNFINISHED;
-use super::write_zeros;
+use super::write_free;
 use crate::disk::{Disk, File};
 
-/// Number of zeros written in one call. This takes about as long as a few syncs.
+/// Number of bytes written in one call. This takes about as long as a few syncs.
 const SLICE_BYTES: u64 = 512 << 10;
 
 /// Spare segment. If it is still unused at the next start, it is removed.
@@ -21,9 +21,9 @@ const SLICE_BYTES: u64 = 512 << 10;
 pub struct Spare<F> {
     file: F,
     len: u64,
-    /// Offset up to which the file has been filled with zeros and synced.
+    /// Offset up to which the file has been filled and synced.
     clean: u64,
-    /// Offset up to which the file must be filled with zeros. Any bytes after it are already zero.
+    /// Offset up to which the file must be filled. Any bytes after it are already free.
     end: u64,
 }
 
@@ -52,12 +52,12 @@ impl<F: File> Spare<F> {
         Ok(Spare { file: disk.open(&name())?, len, clean: 0, end: written })
     }
 
-    /// Returns whether the file consists of zeros and has this length.
+    /// Returns whether the file consists of free space and has this length.
     pub fn is_ready(&self, len: u64) -> bool {
         self.clean == self.end && self.len == len
     }
 
-    /// Overwrites another part with zeros. Returns whether there is more to do.
+    /// Overwrites another part with free space. Returns whether there is more to do.
     ///
     /// # Errors
     ///
@@ -65,7 +65,7 @@ impl<F: File> Spare<F> {
     pub fn clean_some(&mut self) -> io::Result<bool> {
         let to = self.end.min(self.clean + SLICE_BYTES);
         if self.clean < to {
-            write_zeros(&mut self.file, self.clean, to)?;
+            write_free(&mut self.file, self.clean, to)?;
             self.file.sync()?;
             self.clean = to;
         }

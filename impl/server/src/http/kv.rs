@@ -58,7 +58,7 @@ async fn answer(app: &App, request: KvRequest) -> Result<HttpResponse, ErrorResp
     match app.ask(node::Request::Execute(command), true, timeout_ms).await? {
         Reply::Done(_, outcome) => outcome_response(outcome, is_swap),
         Reply::Transferring(to) => Err(app.not_leader(Some(to))),
-        other => Err(error_response(Code::Malformed, format!("unexpected reply to a command: {other:?}"))),
+        other => Err(error_response(Code::Unknown, format!("unexpected reply to a command: {other:?}"))),
     }
 }
 

@@ -7,7 +7,6 @@ use axum::extract::State;
 use axum::response::Response;
 use raftlab_core::{Change, Index, NodeId};
 use raftlab_node::api::{Code, MemberRequest};
-use raftlab_node::kv::{Command, Outcome};
 use raftlab_node::metrics::members;
 use raftlab_node::node::{Reply, Request};
 use raftlab_node::peers::{Address, server_name};
@@ -36,29 +35,19 @@ async fn apply(app: &App, request: MemberRequest) -> Result<Index, ErrorResponse
     match request {
         MemberRequest::AddLearner { server, peer, http } => {
             let server = parse_name(&server)?;
-            let clash =
-                app.handle.status().peers.iter().find(|(other, at)| *other != server && at.peer == peer);
-            if let Some((other, _)) = clash {
-                return Err(error_response(
-                    Code::Refused,
-                    format!("{other} already uses the address {peer}: choose another one"),
-                ));
-            }
-            // The address must be in the log before the membership change, so that every server that may have to send
-            // to the new one knows where it is.
-            let record = Request::Execute(Command::Note { server, address: Address { peer, http } });
-            match app.ask(record, true, None).await? {
-                Reply::Done(_, Outcome::AddressSet) => reconfigure(app, Change::AddLearner(server)).await,
-                Reply::Transferring(to) => Err(app.not_leader(Some(to))),
-                other => Err(error_response(
-                    Code::Malformed,
-                    format!("unexpected reply to an address record: {other:?}"),
-                )),
-            }
+            let address = Address { peer, http };
+            check_address(&app.handle, server, address)?;
+            reconfigure(app, Request::Add(server, address)).await
         }
-        MemberRequest::Promote { server } => reconfigure(app, Change::Promote(parse_name(&server)?)).await,
-        MemberRequest::Demote { server } => reconfigure(app, Change::Demote(parse_name(&server)?)).await,
-        MemberRequest::Remove { server } => reconfigure(app, Change::Remove(parse_name(&server)?)).await,
+        MemberRequest::Promote { server } => {
+            reconfigure(app, Request::Change(Change::Promote(parse_name(&server)?))).await
+        }
+        MemberRequest::Demote { server } => {
+            reconfigure(app, Request::Change(Change::Demote(parse_name(&server)?))).await
+        }
+        MemberRequest::Remove { server } => {
+            reconfigure(app, Request::Change(Change::Remove(parse_name(&server)?))).await
+        }
         MemberRequest::MoveLeader { to } => {
             let to = parse_name(&to)?;
             match app.ask(Request::Transfer(to), true, None).await? {
@@ -68,7 +57,7 @@ async fn apply(app: &App, request: MemberRequest) -> Result<Index, ErrorResponse
                     format!("leadership is already moving to {other}: try again afterwards"),
                 )),
                 other => Err(error_response(
-                    Code::Malformed,
+                    Code::Unknown,
                     format!("unexpected reply to a leadership transfer: {other:?}"),
                 )),
             }
@@ -76,14 +65,42 @@ async fn apply(app: &App, request: MemberRequest) -> Result<Index, ErrorResponse
     }
 }
 
-async fn reconfigure(app: &App, change: Change) -> Result<Index, ErrorResponse> {
-    match app.ask(Request::Change(change), true, None).await? {
+/// Refuses addresses that no server can be reached at, or that another member uses. Those of a removed server are
+/// free for its replacement.
+fn check_address(
+    handle: &Handle,
+    server: NodeId,
+    Address { peer, http }: Address,
+) -> Result<(), ErrorResponse> {
+    if peer.port() == 0 || peer.ip().is_unspecified() {
+        let message = format!("other servers cannot send to {peer}: give an address such as 10.0.0.4:7001");
+        return Err(error_response(Code::Malformed, message));
+    }
+    let status = handle.status();
+    let clash = status.membership.servers().filter(|other| *other != server).find_map(|other| {
+        let used = handle.address_of(other)?;
+        let address = if used.peer == peer { Some(peer) } else { http.filter(|_| used.http == http) };
+        Some(format!("{other} already uses the address {}: choose another one", address?))
+    });
+    // The members that a follower knows may be outdated. It will send the client to the leader.
+    clash
+        .filter(|_| status.leader == Some(status.server))
+        .map_or(Ok(()), |message| Err(error_response(Code::Refused, message)))
+}
+
+async fn reconfigure(app: &App, request: Request) -> Result<Index, ErrorResponse> {
+    match app.ask(request, true, None).await? {
+        Reply::WasRemoved(server) => Err(error_response(
+            Code::Refused,
+            format!(
+                "{server} was removed from this cluster, and a name is never used twice: choose a new one"
+            ),
+        )),
         Reply::Done(id, _) => Ok(id.index),
         Reply::Transferring(to) => Err(app.not_leader(Some(to))),
-        other => Err(error_response(
-            Code::Malformed,
-            format!("unexpected reply to a membership change: {other:?}"),
-        )),
+        other => {
+            Err(error_response(Code::Unknown, format!("unexpected reply to a membership change: {other:?}")))
+        }
     }
 }
 

@@ -82,8 +82,14 @@ impl Core {
         let ended = self.run_loop(&mut inbox);
         // Requests that still wait may take effect or not, so their clients get no reply.
         self.clients.clear();
+        self.shared.stop_all();
+        if let Disk::OwnThread(wal) = &mut self.disk {
+            disk_thread::save_before_exit(wal, &self.shared);
+        }
         match (ended, self.journal.take()) {
-            (Ok(()), Some(journal)) => journal.close().map_err(EndError::Journal),
+            (ended @ (Ok(()) | Err(EndError::Amnesia(..))), Some(journal)) => {
+                ended.and(journal.close().map_err(EndError::Journal))
+            }
             (ended, _) => ended,
         }
     }
@@ -104,6 +110,7 @@ impl Core {
             self.collect(output);
             self.record_own_address()?;
             self.release()?;
+            self.transport.greet(self.node.replica().raft().peers());
             self.publish_if_due();
         }
     }
@@ -133,10 +140,11 @@ impl Core {
             }
         }
         // Preparing the next segment syncs, too. No reply should wait for that.
-        if let Disk::OwnThread(wal) = &mut self.disk
-            && has_written
-        {
-            wal.prepare()?;
+        if let Disk::OwnThread(wal) = &mut self.disk {
+            disk_thread::save_if_due(wal, &self.shared)?;
+            if has_written {
+                wal.prepare()?;
+            }
         }
         Ok(())
     }
@@ -179,6 +187,7 @@ impl Core {
                 self.clients.insert(RequestId(self.request_id), respond);
                 Event::Request(RequestId(self.request_id), ask)
             }
+            Input::Amnesia(proof) => return Err(EndError::Amnesia(proof, self.address)),
             Input::Snapshot(event) => event,
             Input::Pause(span) => {
                 self.shared.fired.increment(Fault::Pause);

@@ -1,37 +1,38 @@
 //! The disk thread: writes batches in order, and measures how long each takes.
 
-use std::sync::mpsc::{Receiver, TryRecvError};
-use std::time::Instant;
+use std::sync::mpsc::{Receiver, RecvTimeoutError};
+use std::time::{Duration, Instant};
 
+use raftlab_core::{Time, Write};
 use raftlab_node::disk::FaultyDirectory;
 use raftlab_node::replica::{Batch, Written};
 use raftlab_node::wal::{Wal, WriteError};
 
-use super::Input;
 use super::inputs::Inputs;
 use super::shared::Shared;
+use super::{Input, STOP_CHECK_INTERVAL};
 
 /// The log, on a disk that supports fault injection.
 pub type Log = Wal<FaultyDirectory>;
 
-/// Writes batches until the core thread ends or a write fails. While it is idle, it prepares the next log segment.
+/// Writes batches until the core thread ends or a write fails. While it is idle, it saves what peers have
+/// announced, and prepares the next log segment.
 pub fn write_batches(mut wal: Log, batches: &Receiver<Batch>, done: &Inputs, shared: &Shared) {
     let mut has_more_to_prepare = true;
     loop {
-        let batch = match batches.try_recv() {
-            Err(TryRecvError::Empty) if has_more_to_prepare => match wal.prepare() {
-                Ok(more) => {
-                    has_more_to_prepare = more;
-                    continue;
-                }
-                Err(failed) => return drop(done.send(Input::Written(Err(failed)))),
-            },
-            Err(TryRecvError::Empty) => match batches.recv() {
-                Ok(batch) => batch,
-                Err(_) => return,
-            },
-            Err(TryRecvError::Disconnected) => return,
+        let wait = if has_more_to_prepare { Duration::ZERO } else { STOP_CHECK_INTERVAL };
+        let batch = match batches.recv_timeout(wait) {
             Ok(batch) => batch,
+            Err(RecvTimeoutError::Disconnected) => return save_before_exit(&mut wal, shared),
+            Err(RecvTimeoutError::Timeout) => {
+                match save_if_due(&mut wal, shared).and_then(|()| wal.prepare()) {
+                    Ok(more) => {
+                        has_more_to_prepare = more;
+                        continue;
+                    }
+                    Err(failed) => return drop(done.send(Input::Written(Err(failed)))),
+                }
+            }
         };
         let written = write(&mut wal, batch, shared);
         let has_failed = written.is_err();
@@ -45,7 +46,25 @@ pub fn write_batches(mut wal: Log, batches: &Receiver<Batch>, done: &Inputs, sha
 /// Writes one batch to the log, and records how long that took.
 pub fn write(wal: &mut Log, batch: Batch, shared: &Shared) -> Result<Written, WriteError> {
     let began = Instant::now();
-    let written = batch.write(|writes| wal.write(writes));
+    let written = batch.write(|writes| write_with_ids(wal, writes, shared));
     shared.syncs.note(began.elapsed());
     written
+}
+
+/// Saves the writes that peers have announced, if they have waited long enough for a batch to take them along.
+pub fn save_if_due(wal: &mut Log, shared: &Shared) -> Result<(), WriteError> {
+    let is_due = shared.amnesia().is_save_due(Time(shared.micros()));
+    if is_due { write_with_ids(wal, &[], shared) } else { Ok(()) }
+}
+
+/// Saves the writes that peers have announced. If that fails, the next start only knows a little less.
+pub fn save_before_exit(wal: &mut Log, shared: &Shared) {
+    let _ = write_with_ids(wal, &[], shared);
+}
+
+fn write_with_ids(wal: &mut Log, writes: &[Write], shared: &Shared) -> Result<(), WriteError> {
+    let known = shared.amnesia().begin_write(!writes.is_empty());
+    wal.write_with(writes, &known)?;
+    shared.amnesia().finish_write(&known);
+    Ok(())
 }

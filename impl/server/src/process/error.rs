@@ -5,8 +5,9 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use raftlab_core::NodeId;
+use raftlab_node::amnesia::Amnesia;
 use raftlab_node::kv::RestoreError;
-use raftlab_node::peers::PeersError;
+use raftlab_node::peers::{Address, PeersError};
 use raftlab_node::wal::{OpenError, WriteError};
 use raftlab_node::wire::KeyError;
 use raftlab_units::DURATION_MAX;
@@ -89,6 +90,18 @@ pub enum EndError {
     /// A leader sent an invalid snapshot.
     #[error(transparent)]
     Snapshot(#[from] RestoreError),
+    /// A peer has proved that the log lacks writes that were synced. Contains the addresses of this server.
+    #[error(
+        "{0}.\n\
+         Its directory was empty or an old copy, so it has forgotten votes or entries.\n\
+         If its disk is not mounted, mount it and start {server} again. Otherwise replace it,\n\
+         under a name that the cluster has never used (here NEW, such as n4):\n  \
+         ctl member remove {server}\n  \
+         node --name NEW --initial-cluster-state existing --data-dir EMPTY_DIR ...\n  \
+         ctl member add NEW --peer {peer}{http}",
+        server = .0.server, peer = .1.peer, http = .1.http.map_or(String::new(), |http| format!(" --http {http}"))
+    )]
+    Amnesia(Amnesia, Address),
     /// The journal cannot be written. The server must stop, because nothing may leave that is not recorded.
     #[error("cannot write the journal: {0}. Free some space or check the disk, or remove --record")]
     Journal(io::Error),

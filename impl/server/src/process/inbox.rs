@@ -126,7 +126,7 @@ impl PolledSocket {
         into.extend(queue.try_iter().take(BATCH_MAX));
         for _ in 0..BATCH_MAX {
             match self.listener.next() {
-                Ok(received) => into.extend(received.map(|(from, message)| Input::Message(from, message))),
+                Ok(received) => into.extend(received),
                 Err(error) if error.kind() == ErrorKind::WouldBlock => return true,
                 // The system reports here that an earlier datagram reached a closed port.
                 Err(_) => {}

@@ -1,12 +1,13 @@
 //! State that the threads of a process share: status, counters, and whether the process is stopping.
 //!
-//! The core thread writes the status, and others read it. The core never depends on any of this.
+//! The core thread writes the status, and others read it. The Raft core never depends on any of this.
 
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use raftlab_core::{NodeId, Term};
+use raftlab_node::amnesia::AmnesiaGuard;
 use raftlab_node::api::EventDocument;
 use raftlab_node::chaos::{FaultCounters, Links};
 use raftlab_node::disk::SharedDiskFault;
@@ -25,6 +26,7 @@ pub struct Shared {
     /// Name of this server.
     pub server: NodeId,
     status: Mutex<Arc<Status>>,
+    amnesia: Mutex<AmnesiaGuard>,
     /// Number of clients that wait for a reply.
     pub waiting: AtomicUsize,
     /// Statistics of datagrams.
@@ -55,6 +57,7 @@ impl Shared {
     /// Creates the state at the start of a process.
     pub fn new(
         status: Status,
+        amnesia: AmnesiaGuard,
         seed: u64,
         fired: Arc<FaultCounters>,
         profile: Arc<SharedDiskFault>,
@@ -63,6 +66,7 @@ impl Shared {
         Shared {
             server: status.server,
             status: Mutex::new(Arc::new(status)),
+            amnesia: Mutex::new(amnesia),
             waiting: AtomicUsize::new(0),
             traffic: Arc::default(),
             syncs: Arc::default(),
@@ -82,6 +86,11 @@ impl Shared {
     /// Returns the last published status.
     pub fn status(&self) -> Arc<Status> {
         Arc::clone(&self.status.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// Locks the guard against lost data. Its clock is [`micros`](Shared::micros).
+    pub(super) fn amnesia(&self) -> MutexGuard<'_, AmnesiaGuard> {
+        self.amnesia.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Publishes a new status.

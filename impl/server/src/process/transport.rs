@@ -3,7 +3,8 @@
 //! Lost messages are not sent again here, because Raft itself does that.
 //!
 //! A datagram names the sender's and the receiver's incarnation. A server that starts sends every peer a greeting, a
-//! datagram without a message, and so tells it the new incarnation.
+//! datagram without a message, and so tells it the new incarnation. Later greetings tell it about synced writes
+//! ([`amnesia`](raftlab_node::amnesia)).
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
@@ -13,7 +14,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender};
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Instant;
 
-use raftlab_core::{Body, Message, NodeId};
+use raftlab_core::{Body, Message, NodeId, Time};
 use raftlab_node::chaos::Delivery;
 use raftlab_node::peers::{Address, Peers};
 use raftlab_node::traffic::Kind;
@@ -101,11 +102,14 @@ impl Port {
     fn send(&self, to: NodeId, message: Option<Message>, datagram: &mut Vec<u8>) {
         let kind = message.as_ref().map(|message| Kind::of(&message.body));
         let address = self.known.read().unwrap_or_else(PoisonError::into_inner).get(to);
-        let header = self.shared.traffic.next(to, self.shared.micros());
+        let now = self.shared.micros();
+        let claims = self.shared.amnesia().send(to, Time(now));
+        let header = self.shared.traffic.next(to, claims, now);
         let encoded = self.codec.encode(to, header, message, datagram);
         match address.filter(|_| encoded.is_some()) {
             Some(address) => self.send_through_link(to, address.peer, kind, datagram),
-            None => self.shared.traffic.unsent(),
+            None if kind.is_some() => self.shared.traffic.unsent(),
+            None => {}
         }
     }
 
@@ -134,8 +138,8 @@ impl Port {
         }
     }
 
-    /// Decodes a datagram from `source`. Returns its message, unless the datagram is refused, delayed or a greeting.
-    fn read(&self, bytes: &[u8], source: SocketAddr) -> Option<(NodeId, Message)> {
+    /// Decodes a datagram from `source`. Returns the input for the core thread, if there is one now.
+    fn read(&self, bytes: &[u8], source: SocketAddr) -> Option<Input> {
         let received = match self.codec.decode(bytes) {
             Ok(received) => received,
             Err(reason) => {
@@ -165,15 +169,16 @@ impl Port {
         None
     }
 
-    /// Returns the message of a datagram. Returns `None` for a replay, for a greeting, and for a datagram to another
-    /// incarnation of this server, which is answered with a greeting.
-    fn accept(&self, received: Received, bytes: usize) -> Option<(NodeId, Message)> {
+    /// Returns the message of a datagram, or its proof that this server has lost data. Returns `None` for a replay, for
+    /// a greeting, for a sender that may have lost data, and for a datagram to another incarnation of this server,
+    /// which is answered with a greeting.
+    fn accept(&self, received: Received, bytes: usize) -> Option<Input> {
         let traffic = &self.shared.traffic;
         if !traffic.received(&received, bytes, self.shared.micros()) {
             traffic.dropped(Dropped::Replayed);
             return None;
         }
-        let Received { from, header, message, .. } = received;
+        let Received { from, incarnation, header, message } = received;
         if header.receiver_incarnation != self.codec.incarnation() {
             if header.receiver_incarnation > self.codec.incarnation() {
                 self.log_later_start(from);
@@ -185,7 +190,17 @@ impl Port {
             self.greet(from);
             return None;
         }
-        Some((from, message?))
+        // Only now is the datagram known to be fresh. A replay from an earlier cluster must not stop this server.
+        let checked =
+            self.shared.amnesia().receive((from, incarnation), header.claims, Time(self.shared.micros()));
+        match checked {
+            Ok(true) => Some(Input::Message(from, message?)),
+            Ok(false) => {
+                traffic.dropped(Dropped::LostData);
+                None
+            }
+            Err(proof) => Some(Input::Amnesia(proof)),
+        }
     }
 
     fn log_later_start(&self, from: NodeId) {
@@ -247,6 +262,14 @@ impl Transport {
         }
     }
 
+    /// Greets those of the `members` that should hear from this server now.
+    pub fn greet(&self, members: impl Iterator<Item = NodeId>) {
+        let due = self.port.shared.amnesia().greetings(members, Time(self.port.shared.micros()));
+        for peer in due {
+            self.port.greet(peer);
+        }
+    }
+
     /// Records a message from another server. If it acknowledges log entries, more entries can be sent to that server.
     pub fn note_received(&mut self, from: NodeId, body: &Body) {
         if let (Body::AppendReply { .. }, Some(own)) = (body, self.in_flight.get_mut(&from)) {
@@ -285,7 +308,7 @@ impl Listener {
     pub fn listen(&mut self, core: &Inputs) {
         while !self.port.shared.is_stopping() {
             match self.next() {
-                Ok(Some((from, message))) => deliver(core, from, message, &self.port.shared),
+                Ok(Some(input)) => deliver(core, input, &self.port.shared),
                 Err(error) if error.kind() == ErrorKind::InvalidInput => return,
                 // The read timed out, or the system reports that an earlier datagram reached a closed port.
                 Ok(None) | Err(_) => {}
@@ -293,20 +316,19 @@ impl Listener {
         }
     }
 
-    /// Receives the next datagram. Returns the sender and the message, unless the datagram is refused, delayed or a
-    /// greeting.
+    /// Receives the next datagram. Returns the input for the core thread, if there is one now.
     ///
     /// # Errors
     ///
     /// Returns the system's error if no datagram has arrived.
-    pub fn next(&mut self) -> io::Result<Option<(NodeId, Message)>> {
+    pub fn next(&mut self) -> io::Result<Option<Input>> {
         let (len, source) = self.port.socket.recv_from(&mut self.bytes)?;
         Ok(self.port.read(&self.bytes[..len], source))
     }
 }
 
-fn deliver(core: &Inputs, from: NodeId, message: Message, shared: &Shared) {
-    if let Err(SendError::Full) = core.try_send(Input::Message(from, message)) {
+fn deliver(core: &Inputs, input: Input, shared: &Shared) {
+    if let Err(SendError::Full) = core.try_send(input) {
         shared.traffic.overflowed();
     }
 }
@@ -334,8 +356,8 @@ pub fn deliver_delayed(delayed: &Receiver<Delayed>, port: &Port, core: &Inputs) 
             match datagram {
                 Some(Datagram::Out(address, bytes)) => _ = port.socket.send_to(&bytes, address),
                 Some(Datagram::In(received, bytes)) => {
-                    if let Some((from, message)) = port.accept(*received, bytes) {
-                        deliver(core, from, message, &port.shared);
+                    if let Some(input) = port.accept(*received, bytes) {
+                        deliver(core, input, &port.shared);
                     }
                 }
                 None => {}

@@ -3,20 +3,20 @@
 use std::time::Duration;
 
 use raftlab_core::{Message, NodeId, Span};
-use raftlab_node::chaos::Delivery;
-use raftlab_node::node::Event;
+use raftlab_node::amnesia::Claims;
+use raftlab_node::chaos::{Delivery, FaultCounters};
 use raftlab_node::traffic::Kind;
-use raftlab_node::wire::Received;
+use raftlab_node::wire::{Header, Received};
 use raftlab_units::micros;
 
 use super::{Scheduled, World};
-use crate::incarnation::Input;
 
 impl World {
     /// Sends a message, subject to the faults of the sender's link.
     pub(super) fn send(&mut self, from: NodeId, to: NodeId, message: &Message) {
+        let claims = self.claims(from, to);
         let Some(server) = self.servers.get(&from) else { return };
-        let header = server.traffic.next(to, self.now.0);
+        let header = server.traffic.next(to, claims, self.now.0);
         let kind = Kind::of(&message.body);
         let delays = match server.links.delivery(to, true, &server.fired) {
             Delivery::Lost => return,
@@ -32,6 +32,27 @@ impl World {
             let received = Box::new(Received { from, incarnation, header, message });
             self.queue.push(at, Scheduled::Datagram { to, received });
         }
+    }
+
+    /// Sends a greeting. It is subject to the faults of the link, but appears in no counter: a fault that only stops
+    /// greetings has not tested Raft.
+    pub(super) fn greet(&mut self, from: NodeId, to: NodeId) {
+        let header = Header { claims: self.claims(from, to), ..Header::default() };
+        let Some(server) = self.servers.get(&from) else { return };
+        let delay = match server.links.delivery(to, true, &FaultCounters::default()) {
+            Delivery::Lost => return,
+            Delivery::Immediate => 0,
+            Delivery::Delayed(delays) => delays.into_iter().map(micros).min().unwrap_or(0),
+        };
+        let received = Box::new(Received { from, incarnation: server.incarnations, header, message: None });
+        let at = self.now.after(self.physics.link.min).after(Span(delay));
+        self.queue.push(at, Scheduled::Datagram { to, received });
+    }
+
+    fn claims(&mut self, from: NodeId, to: NodeId) -> Claims {
+        let Some(server) = self.servers.get_mut(&from) else { return Claims::default() };
+        let local = server.clock.now(self.now);
+        server.incarnation.as_mut().map(|running| running.claims(to, local)).unwrap_or_default()
     }
 
     /// Delivers one of the messages in flight from `from` to `to` now. `place` selects it: 0 is the oldest. Returns
@@ -64,7 +85,9 @@ impl World {
     /// Receives a datagram, subject to the faults of the receiver's link.
     pub(super) fn arrive(&mut self, to: NodeId, received: &Received) {
         let Some(server) = self.servers.get(&to).filter(|server| server.is_up()) else { return };
-        match server.links.delivery(received.from, false, &server.fired) {
+        let uncounted = FaultCounters::default();
+        let fired = if received.message.is_some() { &server.fired } else { &uncounted };
+        match server.links.delivery(received.from, false, fired) {
             Delivery::Lost => {}
             Delivery::Immediate => self.deliver(to, received.clone()),
             Delivery::Delayed(delays) => {
@@ -83,10 +106,15 @@ impl World {
     ///
     /// A real process rejects those ([`raftlab_node::wire`]), but Raft must be safe without that check.
     pub(super) fn deliver(&mut self, to: NodeId, received: Received) {
-        let Some(server) = self.servers.get(&to).filter(|server| server.is_up()) else { return };
-        server.traffic.received(&received, 0, self.now.0);
-        if let Some(message) = received.message {
-            self.enqueue(to, Input::Event(Event::Receive { from: received.from, message }));
+        let Some(server) = self.servers.get_mut(&to) else { return };
+        let Some(running) = &mut server.incarnation else { return };
+        if received.message.is_some() {
+            server.traffic.received(&received, 0, self.now.0);
+        }
+        match running.accept(received, server.clock.now(self.now)) {
+            Some(input) => _ = self.enqueue(to, input),
+            // The server may have to save what it has heard, or to greet the sender.
+            None => self.turn(to),
         }
     }
 }

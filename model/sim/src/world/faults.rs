@@ -2,6 +2,8 @@
 
 use raftlab_core::{NodeId, Span};
 use raftlab_node::chaos::{Direction, DiskFault, Fault, LinkFault};
+use raftlab_node::disk::MemoryDisk;
+use raftlab_node::wal::Damage;
 use rand_chacha::ChaCha8Rng;
 
 use super::{Scheduled, World};
@@ -129,11 +131,33 @@ impl World {
         self.schedule_wakeup(id);
     }
 
-    /// Flips a bit in the log of a stopped server. Returns the file and the offset of the bit. If a host bug
-    /// truncates the log instead, returns the index of the first lost entry. Returns `None` if the server is running
-    /// or has no log.
-    pub fn flip_bit(&mut self, id: NodeId) -> Option<(String, usize)> {
+    /// Damages the log of a stopped server. Returns the file and the offset of the damage. If a host bug truncates the
+    /// log instead, returns the index of the first lost entry. Returns `None` if the server is running or has no log.
+    pub fn damage_log(&mut self, id: NodeId, damage: Damage) -> Option<(String, usize)> {
         let server = self.servers.get_mut(&id).filter(|server| !server.is_up())?;
-        server.rot(self.spec.segment_bytes, &mut self.rng)
+        server.rot(damage, self.spec.segment_bytes, &mut self.rng)
+    }
+
+    /// Makes a copy of a server's disk as it is now, for [`restore_disk`](World::restore_disk).
+    pub fn copy_disk(&mut self, id: NodeId) {
+        if let Some(server) = self.servers.get_mut(&id) {
+            server.copy = Some(server.disk().crash(|| true));
+        }
+    }
+
+    /// Replaces the disk of a stopped server with its last copy. Returns whether the server is stopped and has a copy.
+    pub fn restore_disk(&mut self, id: NodeId) -> bool {
+        let copy = self.servers.get(&id).and_then(|server| server.copy.as_ref());
+        copy.map(MemoryDisk::process_exit).is_some_and(|copy| self.replace_disk(id, copy))
+    }
+
+    /// Replaces the disk of a stopped server with an empty one. Returns whether the server is stopped.
+    pub fn wipe_disk(&mut self, id: NodeId) -> bool {
+        self.replace_disk(id, MemoryDisk::default())
+    }
+
+    fn replace_disk(&mut self, id: NodeId, disk: MemoryDisk) -> bool {
+        let server = self.servers.get_mut(&id).filter(|server| !server.is_up());
+        server.map(|server| server.replace_disk(disk)).is_some()
     }
 }

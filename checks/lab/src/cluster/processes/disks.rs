@@ -6,7 +6,10 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use raftlab_check::failure::Failure;
-use raftlab_node::disk::{LOCK, PROFILE};
+use raftlab_node::disk::{Directory, LOCK, PROFILE};
+
+use crate::run::seed::draw_seed;
+use crate::scenario::DataFault;
 
 /// Moves the log of a stopped server to an empty directory, by default `log-2` in `data_dir`. Returns the new
 /// directory. The injected faults stay behind, so the new disk has none.
@@ -40,25 +43,45 @@ pub fn heal(log: &Path) -> Result<(), Failure> {
     }
 }
 
-/// Flips the lowest bit of the last byte that is not 0, in the newest segment of a stopped server's log. Returns the
-/// file and the offset, or `None` if there is no such byte.
+/// Damages, copies or replaces the data of a stopped server. Returns the place of the damage, if it has one.
 ///
 /// # Errors
 ///
-/// If a file cannot be read or written.
-pub fn flip_bit(log: &Path) -> Result<Option<String>, Failure> {
+/// If there is no log or no copy, or a file cannot be read or written.
+pub fn inject(fault: DataFault, data_dir: &Path, log: &Path) -> Result<Option<String>, Failure> {
     let failed = |error: io::Error| Failure::at(log, &error);
-    let files = fs::read_dir(log).and_then(Iterator::collect::<io::Result<Vec<_>>>).map_err(failed)?;
-    let mut names: Vec<_> = files.iter().map(std::fs::DirEntry::file_name).collect();
-    names.retain(|name| name.to_string_lossy().ends_with(".log"));
-    names.sort();
-    let Some(name) = names.last() else { return Ok(None) };
-    let path = log.join(name);
-    let mut bytes = fs::read(&path).map_err(failed)?;
-    let Some(at) = bytes.iter().rposition(|byte| *byte != 0) else { return Ok(None) };
-    bytes[at] ^= 1;
-    fs::write(&path, bytes).map_err(failed)?;
-    Ok(Some(format!("{}, byte {at}", name.to_string_lossy())))
+    let copy = data_dir.with_extension("copy");
+    match fault {
+        DataFault::Rot(damage) => {
+            let random = usize::try_from(draw_seed()).unwrap_or(0);
+            let place =
+                Directory::open_to_read(log).and_then(|log| damage.inject(&log, random)).map_err(failed)?;
+            let (file, at) =
+                place.ok_or_else(|| Failure::data(format!("{} has no log yet", log.display())))?;
+            return Ok(Some(format!("{file}, byte {at}")));
+        }
+        DataFault::Wipe => empty(log).and_then(|()| empty(data_dir)),
+        DataFault::Copy => replace_files(log, &copy),
+        DataFault::Restore if copy.is_dir() => replace_files(&copy, log),
+        DataFault::Restore => return Err(Failure::data("there is no copy: `copy-disk` first")),
+    }
+    .map_err(failed)?;
+    Ok(None)
+}
+
+/// Leaves an empty directory at this path.
+fn empty(dir: &Path) -> io::Result<()> {
+    if dir.exists() {
+        fs::remove_dir_all(dir)?;
+    }
+    fs::create_dir_all(dir)
+}
+
+/// Replaces the files in `to` with copies of those in `from`.
+fn replace_files(from: &Path, to: &Path) -> io::Result<()> {
+    let files = fs::read_dir(from)?.collect::<io::Result<Vec<_>>>()?;
+    empty(to)?;
+    files.iter().try_for_each(|file| fs::copy(file.path(), to.join(file.file_name())).map(drop))
 }
 
 /// Returns `log-2` in a server's directory, or the next name that does not exist.

@@ -29,9 +29,9 @@ pub async fn inject<S: System>(
             processes.outside.heal_disk(name);
             return Ok(to.is_none().then_some(text));
         }
-        Injection::FlipBit(server) => {
-            let flipped = disks::flip_bit(&processes.server(server)?.log_dir(S::LOG_DIR))?;
-            return flipped.map(Some).ok_or_else(|| Failure::data(format!("{server} has no log yet")));
+        Injection::Data(name, fault) => {
+            let server = processes.server(name)?;
+            return disks::inject(fault, &server.data_dir, &server.log_dir(S::LOG_DIR));
         }
         Injection::Propose(proposal) => {
             if let Proposal::Add(server) = proposal {

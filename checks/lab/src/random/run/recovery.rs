@@ -3,12 +3,12 @@
 
 use std::fmt;
 
-use raftlab_core::{NodeId, Span, Term};
+use raftlab_core::{Index, NodeId, Span, Term};
 use raftlab_node::chaos::DiskFault;
 use raftlab_node::kv::Operation;
 use raftlab_sim::{ClientId, ClientRequest, ClientResponse};
 
-use super::{LOOKS_EVERY_US, RECOVERS_WITHIN_US, Run};
+use super::{LOOKS_EVERY_US, RECOVERS_WITHIN_US, Recovery, Run};
 use crate::random::plan::RecoveryCheck;
 use crate::scenario::{Fault, Target};
 
@@ -22,10 +22,10 @@ pub struct Violation {
 }
 
 /// The leader before the check, and the other voters.
-struct Before {
-    leader: NodeId,
+pub(super) struct Before {
+    pub leader: NodeId,
     term: Term,
-    followers: Vec<NodeId>,
+    pub followers: Vec<NodeId>,
 }
 
 impl RecoveryCheck {
@@ -44,19 +44,18 @@ impl RecoveryCheck {
 
 impl Run<'_> {
     /// Runs the randomly chosen check `drawn`. If the servers' settings do not guarantee its property, runs the next
-    /// check for which they do. Returns the check that ran, if any, and its result.
-    pub(super) fn check_recovery(
-        &mut self,
-        drawn: RecoveryCheck,
-    ) -> (Option<RecoveryCheck>, Result<(), Violation>) {
+    /// check for which they do.
+    pub(super) fn check_recovery(&mut self, drawn: RecoveryCheck) -> Result<(), Recovery> {
         // Earlier requests may still change the leader or the membership.
         self.pass_timeouts(4);
         self.pass(self.world.now().0 + 1_000_000);
-        let Some(before) = self.before() else { return (None, Ok(())) };
+        self.settle()?;
+        let Some(before) = self.before() else { return Ok(()) };
         let first = RecoveryCheck::ALL.iter().position(|check| *check == drawn).unwrap_or(0);
         let mut all = RecoveryCheck::ALL.into_iter().cycle().skip(first).take(RecoveryCheck::ALL.len());
         let voters = before.followers.len() + 1;
-        let Some(check) = all.find(|check| check.is_guaranteed(self, voters)) else { return (None, Ok(())) };
+        let Some(check) = all.find(|check| check.is_guaranteed(self, voters)) else { return Ok(()) };
+        self.check = Some(check);
         let members = self.newest();
         let (leader, follower) = (before.leader, before.followers[0]);
         let why = match check {
@@ -100,11 +99,17 @@ impl Run<'_> {
         // Report no violation if a delayed request changed the membership: that can also change the leader.
         let is_same = members == self.newest();
         let violation = why.filter(|_| is_same).map(|why| Violation { property: check.property(), why });
-        (Some(check), violation.map_or(Ok(()), Err))
+        violation.map_or(Ok(()), |violation| Err(Recovery::Violated(violation)))
+    }
+
+    /// Waits until all members follow one leader again. Otherwise a cluster that loses its leader without any fault
+    /// would escape the check.
+    fn settle(&mut self) -> Result<(), Recovery> {
+        if self.agree(Index(0)) { Ok(()) } else { self.recover() }
     }
 
     /// Returns the leader and its followers, if there are at least three voters and all of them are running.
-    fn before(&mut self) -> Option<Before> {
+    pub(super) fn before(&mut self) -> Option<Before> {
         self.stop_outsiders();
         let leader = self.leader()?;
         let status = self.world.status(leader)?;
@@ -175,7 +180,7 @@ impl Run<'_> {
         self.world.spec().timing.election().0
     }
 
-    fn pass_timeouts(&mut self, timeouts: u64) {
+    pub(super) fn pass_timeouts(&mut self, timeouts: u64) {
         self.pass(self.world.now().0 + timeouts * self.election_us());
     }
 }

@@ -1,0 +1,64 @@
+//! Fault injection: damage to the log of a stopped server, in a real directory or in a simulator.
+
+use std::io;
+
+use serde::{Deserialize, Serialize};
+
+use super::frame::FREE;
+use super::segment::{HEADER_BYTES, UNFINISHED, segment_number};
+use crate::disk::{Disk, File};
+
+/// Damage that recovery must notice by itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Damage {
+    /// One bit is flipped, in any file.
+    Bit,
+    /// The last segment is zeros, from somewhere in its records to its end.
+    Zeros,
+    /// The last segment is missing.
+    LastSegment,
+}
+
+impl Damage {
+    /// Damages a log. `random` selects the place. Returns the file and the offset at which the damage begins, or `None`
+    /// if there is no log.
+    ///
+    /// # Errors
+    ///
+    /// Returns the disk's error.
+    pub fn inject(self, disk: &impl Disk, random: usize) -> io::Result<Option<(String, usize)>> {
+        let mut names = disk.names()?;
+        names.retain(|name| !name.ends_with(UNFINISHED));
+        let Some(last) = names.iter().rfind(|name| segment_number(name).is_some()).cloned() else {
+            return Ok(None);
+        };
+        let (name, at, bytes) = match self {
+            Damage::LastSegment => {
+                disk.remove(&last)?;
+                return disk.sync().map(|()| Some((last, 0)));
+            }
+            Damage::Zeros => {
+                let bytes = disk.read(&last, u64::MAX)?;
+                let at = HEADER_BYTES + random % used(&bytes).saturating_sub(HEADER_BYTES).max(1);
+                (last, at, vec![0; bytes.len().saturating_sub(at)])
+            }
+            Damage::Bit => {
+                let files = names.into_iter().map(|name| Ok((disk.read(&name, u64::MAX)?, name)));
+                let mut files = files.collect::<io::Result<Vec<_>>>()?;
+                files.retain(|(bytes, _)| used(bytes) > 0);
+                let Some((bytes, name)) = files.get(random / 8 % files.len().max(1)) else { return Ok(None) };
+                let at = random / 8 / files.len() % used(bytes);
+                (name.clone(), at, vec![bytes[at] ^ 1 << (random % 8)])
+            }
+        };
+        let mut file = disk.open(&name)?;
+        file.write_at(at as u64, &bytes)?;
+        file.sync().map(|()| Some((name, at)))
+    }
+}
+
+/// Returns the length of a file without the free space at its end.
+fn used(bytes: &[u8]) -> usize {
+    bytes.iter().rposition(|byte| *byte != FREE).map_or(0, |last| last + 1)
+}

@@ -1,0 +1,106 @@
+//! Real servers whose directories were emptied or replaced by old copies.
+
+use std::fs;
+use std::path::Path;
+
+use serde_json::json;
+
+use crate::support::{Cluster, free_tcp, free_udp, wait_for};
+
+/// Exit code of a server that has lost data.
+const LOST_DATA: Option<i32> = Some(65);
+
+fn copy(from: &Path, to: &Path) {
+    assert!(std::process::Command::new("cp").arg("-r").args([from, to]).status().unwrap().success());
+}
+
+fn put(cluster: &Cluster, value: &str) {
+    let revision =
+        cluster.request("/v1/kv", &json!({"op": "put", "key": "x", "value": value}).to_string())["revision"]
+            .as_u64();
+    for at in (0..3).filter(|at| cluster.is_running(*at)) {
+        wait_for("the write on all servers", || {
+            cluster.status(at).filter(|status| status["applied"].as_u64() >= revision)
+        });
+    }
+}
+
+#[test]
+fn an_empty_server_elects_no_leader_and_is_replaced() {
+    let mut cluster = Cluster::start("emptied", &[]);
+    put(&cluster, "old");
+    // n3 has been the leader, or has exchanged only greetings with n2.
+    assert_eq!(cluster.terminate(2), Some(0));
+    put(&cluster, "acknowledged");
+    cluster.kill(0);
+    cluster.kill(1);
+    fs::remove_dir_all(cluster.data_dir(1)).unwrap();
+    cluster.start_one(1);
+    cluster.start_one(2);
+    assert_eq!(cluster.wait_for_end(1), LOST_DATA, "{}", cluster.log(1));
+    assert!(cluster.log(1).contains("ctl member remove n2"), "{}", cluster.log(1));
+    cluster.start_one(1);
+    assert_eq!(cluster.wait_for_end(1), LOST_DATA, "its second start is no better");
+
+    cluster.start_one(0);
+    assert_eq!(cluster.request("/v1/kv", r#"{"op":"get","key":"x"}"#)["value"], "acknowledged");
+    cluster.request("/v1/members", r#"{"op":"remove","server":"n2"}"#);
+    // The replacement runs on the same machine.
+    let (peer, http) = (cluster.peers[1], cluster.http[1]);
+    cluster.peers.push(peer);
+    cluster.http.push(http);
+    let others = format!("n1={},n3={}", cluster.peers[0], cluster.peers[2]);
+    let mut new_server = cluster.command(3);
+    cluster.start_with(
+        3,
+        new_server.args(["--initial-cluster-state", "existing", "--initial-cluster", &others]),
+    );
+    cluster.request(
+        "/v1/members",
+        &json!({"op": "add-learner", "server": "n4", "peer": peer, "http": http}).to_string(),
+    );
+    cluster.request("/v1/members", r#"{"op":"promote","server":"n4"}"#);
+}
+
+#[test]
+fn a_follower_from_an_old_copy_exits_and_returns_with_its_own_directory() {
+    let mut cluster = Cluster::start("restored", &[]);
+    put(&cluster, "old");
+    let follower = (cluster.wait_for_leader() + 1) % 3;
+    let (dir, old, own) = (cluster.data_dir(follower), cluster.dir.join("old"), cluster.dir.join("own"));
+    cluster.kill(follower);
+    copy(&dir, &old);
+    cluster.start_one(follower);
+    put(&cluster, "new");
+    cluster.kill(follower);
+    fs::rename(&dir, &own).unwrap();
+    fs::rename(&old, &dir).unwrap();
+    cluster.start_one(follower);
+    assert_eq!(cluster.wait_for_end(follower), LOST_DATA, "{}", cluster.log(follower));
+
+    fs::remove_dir_all(&dir).unwrap();
+    fs::rename(&own, &dir).unwrap();
+    cluster.start_one(follower);
+    put(&cluster, "newer");
+}
+
+#[test]
+fn a_server_that_has_not_joined_may_start_anew() {
+    let mut cluster = Cluster::start("anew", &[]);
+    put(&cluster, "1");
+    cluster.peers.push(free_udp());
+    cluster.http.push(free_tcp());
+    let mut new_server = cluster.command(3);
+    new_server.args(["--initial-cluster-state", "existing"]);
+    cluster.start_with(3, &mut new_server);
+    wait_for("n4", || cluster.status(3));
+    put(&cluster, "2");
+    cluster.kill(3);
+    fs::remove_dir_all(cluster.data_dir(3)).unwrap();
+    cluster.start_with(3, &mut new_server);
+    cluster.request(
+        "/v1/members",
+        &json!({"op": "add-learner", "server": "n4", "peer": cluster.peers[3]}).to_string(),
+    );
+    cluster.request("/v1/members", r#"{"op":"promote","server":"n4"}"#);
+}

@@ -49,6 +49,8 @@
 //!   servers can read them.
 //! - **Authentication of clients.** Put a reverse proxy in front of the servers; see [`http::guard`].
 //! - **Binary data over HTTP.** Keys and values are text there, and bytes everywhere else.
+//! - **Repair of a lost disk.** A server that has lost data exits ([`amnesia`](raftlab_node::amnesia)), and must be
+//!   replaced under a new name.
 //! - **Moving a server to another address.** Add a server with a new name at the new address, and remove the old one.
 
 pub mod http;

@@ -10,8 +10,8 @@
 //!
 //! An exploration visits every reachable state of an [`ActorModel`](stateright::actor::ActorModel), breadth first and
 //! on all cores, and checks the model's properties in each. States, verdicts and the length of counterexamples are the
-//! same as with stateright's own breadth-first search. On one thread it is 5 to 31 times faster, and more with
-//! symmetry: see the README.
+//! same as with stateright's own breadth-first search. On one thread it is 5 to 31 times faster on our own models,
+//! and 1.6 to 15 times on six public ones: see the README.
 //!
 //! ```
 //! use raftlab_explorer::explore;

@@ -256,7 +256,12 @@ impl Faults {
             self.can_rot = false;
             let server = Target::Server(self.server());
             self.add(Fault::Kill(server));
-            let damage = self.random.choose(&[Damage::Bit, Damage::Zeros, Damage::LastSegment]);
+            // The time is random, too, and using it keeps the later faults of published seeds as they are.
+            let damage = match self.at.as_millis() % 3 {
+                0 => Damage::Bit,
+                1 => Damage::Zeros,
+                _ => Damage::LastSegment,
+            };
             self.add(Fault::Data(server, DataFault::Rot(damage)));
         }
         self.wait(50, 1500);

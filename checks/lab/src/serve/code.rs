@@ -34,10 +34,10 @@ pub fn preventing(bug: HostBug) -> Option<Code> {
         Bug::CorruptTailTruncated => (source!("node/src/wal/recover.rs"), "Found::Damaged(what) => return"),
         Bug::AnswersBeforeApply => (source!("node/src/replica.rs"), "push(StateMachineInput::Readable"),
         Bug::NoSessions => (store, "sessions.apply("),
-        Bug::EffectsOutliveApplied | Bug::CommittedTakenForApplied => (store, "Store { applied: head.applied"),
+        Bug::EffectsOutliveApplied | Bug::CommittedTakenForApplied => (store, "Ok(Store { applied,"),
         Bug::ApplyErrorSwallowed => (store, "entries are applied in order"),
         Bug::SnapshotWithoutSessions => (store, "sessions: Arc::clone(&self.sessions)"),
-        Bug::WipedServerReturns => (source!("server/src/process/initial_members.rs"), "Err(StartError::LogGone"),
+        Bug::WipedServerReturns => (source!("node/src/amnesia.rs"), "return Err(Amnesia {"),
         Bug::NowSampledBeforeReceive => (source!("server/src/process/core_thread.rs"), "step(self.now(), event)"),
         Bug::ClockStopsInPause => (source!("server/src/process/shared.rs"), "self.started.elapsed()"),
     };

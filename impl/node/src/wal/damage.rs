@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::frame::FREE;
 use super::segment::{HEADER_BYTES, UNFINISHED, segment_number};
-use crate::disk::{Disk, File};
+use crate::disk::{Disk, File, SECTOR_BYTES};
 
 /// Damage that recovery must notice by itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -14,7 +14,7 @@ use crate::disk::{Disk, File};
 pub enum Damage {
     /// One bit is flipped, in any file.
     Bit,
-    /// The last segment is zeros, from somewhere in its records to its end.
+    /// The last segment is zeros, from one of the sectors with records to its end.
     Zeros,
     /// The last segment is missing.
     LastSegment,
@@ -40,7 +40,7 @@ impl Damage {
             }
             Damage::Zeros => {
                 let bytes = disk.read(&last, u64::MAX)?;
-                let at = HEADER_BYTES + random % used(&bytes).saturating_sub(HEADER_BYTES).max(1);
+                let at = (random % used(&bytes).max(1) / SECTOR_BYTES * SECTOR_BYTES).max(HEADER_BYTES);
                 (last, at, vec![0; bytes.len().saturating_sub(at)])
             }
             Damage::Bit => {

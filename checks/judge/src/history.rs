@@ -25,12 +25,14 @@
 //! | `reason` | why it failed, or why the outcome is unknown, in words; optional |
 //!
 //! All keys start without a value. Record every request that was *sent*, whatever became of it: if a write is missing
-//! here, a read of its value looks like a read of something that was never written.
+//! here, a read of its value looks like a read of something that was never written. [`History::complete`] adds the
+//! writes of other clients from the servers' logs.
 //!
 //! [`linearizable`]: crate::linearizable
 
 mod error;
 mod line;
+mod logged;
 mod read;
 mod write;
 
@@ -39,6 +41,7 @@ use std::collections::BTreeMap;
 pub use raftlab_node::operation::{Action, Operation, Outcome};
 
 pub use self::error::HistoryError;
+pub use self::logged::LoggedWrite;
 pub use self::write::Writer;
 
 /// Name and version of the format.

@@ -43,6 +43,7 @@ pub mod run;
 pub mod sent_messages;
 pub mod server;
 mod state_machine;
+mod writes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -69,6 +70,8 @@ pub struct Options {
     /// True if servers were deliberately restarted with other initial voters. If so, this is not an error: the run
     /// shows its consequences.
     pub has_other_initial_voters: bool,
+    /// Keys whose writes the report lists.
+    pub keys: BTreeSet<String>,
     /// True if hosts have deliberate bugs. If so, disks and messages are not compared with the journals: the run shows
     /// the consequences of the bugs.
     pub has_host_bugs: bool,

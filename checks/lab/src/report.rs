@@ -46,7 +46,7 @@ use raftlab_node::chaos::FaultCount;
 use raftlab_units::format::duration;
 
 use crate::run;
-use raftlab_judge::history::Operation;
+use raftlab_judge::history::{LoggedWrite, Operation};
 use raftlab_judge::journals::{Events, Figures};
 
 pub use self::document::SCHEMA;
@@ -83,6 +83,8 @@ pub struct Validation {
     pub figures: Figures,
     /// Events for the viewer.
     pub events: Events,
+    /// Committed writes to the keys of the history. `None` if the journals could not be read to their end.
+    pub writes: Option<Vec<LoggedWrite>>,
 }
 
 /// Result of checking a property.
@@ -111,6 +113,8 @@ pub struct Linearizability {
     pub writes: u64,
     /// The conflicting operations as a text diagram. Empty if there are none.
     pub picture: String,
+    /// Writes that were added from the servers' logs, because other clients may have sent them.
+    pub added: Vec<Operation>,
 }
 
 /// Returns the events of a run as the viewer shows them. The run need not be finished.

@@ -40,6 +40,7 @@ fn judgements() -> Judgements {
             properties: vec![property("Election Safety"), property("Log Matching"), property("Leader Completeness"), Judged { name: "snapshot at its index".into(), holds: None, says: "no snapshot was taken".into() }],
             figures: Figures::default(),
             events: Events::default(),
+            writes: Some(Vec::new()),
         }),
         faults: Some(vec![fault("kill n1 (kill)", 1), fault("isolate n3 (link_cut)", 42)]),
         linearizability: Some(Linearizability {
@@ -48,6 +49,7 @@ fn judgements() -> Judgements {
             says: "18,310 operations on 64 keys are linearizable, found in 1.2 s".into(),
             operations: 18_310,
             writes: 9_120,
+            added: Vec::new(),
             picture: "c1  |--put k7=4 <ok>--|\nc2       |----get k7 -> 4----|\nc3            |--cas k7 4->5 & done--|".into(),
         }),
     }

@@ -45,6 +45,7 @@ impl Run {
             }
             if index == self.applied_log.end().next() {
                 self.applied_log.push(entry, term, id);
+                self.writes.apply(entry, self.now_us);
             }
             server.applied = index;
             state_machine.enqueue(entry);

@@ -13,6 +13,7 @@ use super::events::Events;
 use super::figures::Figures;
 use super::properties::{CheckedProperty, PropertyChecks, When};
 use super::read::{InputError, Position};
+use crate::history::LoggedWrite;
 
 /// Length at which the text of a finding is cut, in bytes. Findings may quote whole logs.
 const MESSAGE_BYTES_MAX: usize = 1500;
@@ -40,6 +41,9 @@ pub struct Report {
     /// Events for the viewer. Empty if the journals were kept in memory.
     #[serde(skip)]
     pub events: Events,
+    /// Committed writes to [`Options::keys`](super::Options::keys). `None` if the replay stopped early.
+    #[serde(skip)]
+    pub writes: Option<Vec<LoggedWrite>>,
 }
 
 /// The size of a replayed run.
@@ -131,6 +135,7 @@ impl Report {
             properties,
             figures: Figures::default(),
             events: Events::default(),
+            writes: None,
         }
     }
 

@@ -19,6 +19,7 @@ use super::report::{Finding, Kind, Report, Totals};
 use super::sent_messages::SentMessages;
 use super::server::{Divergence, RecordedOutcome, Server, StepResult};
 use super::state_machine::StateMachine;
+use super::writes::Writes;
 
 /// Number of steps between two checks of the whole cluster.
 const FULL_CHECK_INTERVAL: u64 = 10_000;
@@ -36,6 +37,9 @@ pub struct Run {
     pub(super) state_machines: BTreeMap<NodeId, StateMachine>,
     pub(super) applied_log: AppliedLog,
     pub(super) sent: SentMessages,
+    pub(super) writes: Writes,
+    /// Real time of the record that is being replayed, in microseconds.
+    pub(super) now_us: u64,
     /// Results of the checks.
     pub checks: PropertyChecks,
     pub(super) totals: Totals,
@@ -124,6 +128,8 @@ impl Run {
             state_machines: BTreeMap::new(),
             applied_log: AppliedLog::default(),
             sent: SentMessages::default(),
+            writes: Writes::new(options.keys.clone()),
+            now_us: 0,
             checks: PropertyChecks::default(),
             findings: Vec::new(),
             totals,
@@ -194,6 +200,7 @@ impl Run {
 
     /// Returns the report. `stopped` is the reason if the replay stopped early.
     pub fn report(mut self, stopped: Option<Stop>, took: Duration) -> Report {
+        let writes = stopped.is_none().then_some(self.writes.list);
         match stopped {
             Some(Stop::Input(error)) => self.findings.push(Finding::of_input(&error)),
             Some(Stop::Diverged(finding)) => self.findings.push(finding),
@@ -214,7 +221,7 @@ impl Run {
         }
         let figures = self.figures.take().unwrap_or_default();
         let events = self.events.take().unwrap_or_default();
-        Report { figures, events, ..Report::new(self.findings, &self.checks, self.totals, took) }
+        Report { figures, events, writes, ..Report::new(self.findings, &self.checks, self.totals, took) }
     }
 
     /// Returns the server whose next record is the earliest.
@@ -268,6 +275,7 @@ impl Run {
     fn take(&mut self, id: NodeId) -> Result<(), Stop> {
         let Some(journal) = self.journals.get_mut(&id) else { return Ok(()) };
         let at = journal.position(id);
+        self.now_us = journal.real();
         match journal.pop()? {
             Some(Record::CoreStart(began)) => self.start(at, &began),
             Some(Record::Step(taken, Some(outcome))) => {

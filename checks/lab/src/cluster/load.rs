@@ -25,6 +25,9 @@ use crate::run::files::Second;
 use crate::scenario::Load;
 use raftlab_judge::history::{Action, Operation, Outcome};
 
+/// Start of the keys that a load uses.
+pub const KEY_PREFIX: &str = "load/";
+
 /// Time that a client keeps trying one request.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -219,7 +222,7 @@ impl Load {
     pub fn plan(&self, first: u64, seed: u64) -> Plan {
         let Load { clients, reads, keys, rate, .. } = *self;
         let clients = first..first + u64::from(clients);
-        Plan { clients, keys: keys.into(), key_prefix: "load/", reads, mix: Mix::All, rate, seed }
+        Plan { clients, keys: keys.into(), key_prefix: KEY_PREFIX, reads, mix: Mix::All, rate, seed }
     }
 }
 

@@ -17,6 +17,9 @@ use super::view::View;
 use crate::run::measured::{Costs, Measured, Sample};
 use crate::scenario::Measure;
 
+/// Start of the keys that measurements use. Their operations are not in the history.
+pub const KEY_PREFIX: &str = "measure/";
+
 /// Length of a value in bytes, as in `ctl check perf`.
 pub const VALUE_BYTES: usize = 256;
 
@@ -61,7 +64,7 @@ pub fn plan(measure: &Measure, seed: u64) -> Plan {
     Plan {
         clients: 0..clients.into(),
         keys: keys.into(),
-        key_prefix: "measure/",
+        key_prefix: KEY_PREFIX,
         reads,
         mix,
         rate: None,

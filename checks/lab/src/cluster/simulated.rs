@@ -47,6 +47,9 @@ use crate::run::metrics;
 use crate::run::narrator::{Narrator, Where};
 use crate::scenario::{Injection, Load, Measure, Proposal};
 
+/// Name of this backend in the files of a run.
+pub const NAME: &str = "sim";
+
 /// File with a hash of everything that happened: the same for every run with the same seed.
 pub const FINGERPRINT: &str = "fingerprint.txt";
 
@@ -220,7 +223,7 @@ impl Simulated {
 
 impl Backend for Simulated {
     fn name(&self) -> &'static str {
-        "sim"
+        NAME
     }
 
     fn add(&self, server: NodeId, join: JoinMode) -> Result<(), Failure> {

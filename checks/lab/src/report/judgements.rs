@@ -12,19 +12,23 @@ use raftlab_node::journal;
 use raftlab_node::peers::server_name;
 
 use crate::cluster::recording::JOURNALS;
-use crate::cluster::simulated::spec;
+use crate::cluster::simulated::{self, spec};
+use crate::cluster::{load, measure};
 use crate::report::observed::{self, Logs};
 use crate::report::{Judged, Judgements, Linearizability, Validation};
 use crate::run;
 use crate::run::disk_log;
 use crate::run::fault_windows::FaultKind;
 use crate::run::files::{DELETED, FaultLine, RunDocument};
-use raftlab_judge::history::{Action, History, HistoryError};
+use raftlab_judge::history::{Action, History, HistoryError, LoggedWrite, Operation};
 use raftlab_judge::journals::{self, IncarnationId, Options, Report};
 use raftlab_judge::linearizable::{self, Limits, Verdict as Order};
 
 /// File with the injected faults, and how often each fired after its injection.
 pub const DECLARED: &str = "declared.json";
+
+/// File with the history of the clients.
+const HISTORY: &str = "history.jsonl";
 
 /// Checks the run in a directory. A missing file is not checked, and the report says so.
 ///
@@ -33,15 +37,29 @@ pub const DECLARED: &str = "declared.json";
 /// Returns an error if `faults.jsonl` cannot be read: then it is unknown which servers were killed.
 pub fn judge(dir: &Path) -> Result<Judgements, Failure> {
     let journals = journals(dir);
-    let options = options(dir)?;
+    let options = Options { keys: shared_keys(dir), ..options(dir)? };
     let logs = if journals.is_dir() { disk_log::read(&journals)? } else { Logs::new() };
     let validation = if logs.is_empty() {
         journals.is_dir().then(|| validation(journals::validate(&journals, &options)))
     } else {
-        Some(observed::validation(&run::read::read(dir)?, &logs))
+        Some(observed::validation(&run::read::read(dir)?, &logs, &options.keys))
     };
-    let linearizability = linearizability(&dir.join("history.jsonl"));
+    let log = validation.as_ref().and_then(|own| own.writes.as_deref());
+    let linearizability = linearizability(dir, &options.keys, log);
     Ok(Judgements { validation, linearizability, faults: declared(dir)? })
+}
+
+/// Returns the keys of a run's history that other clients may have written. Any program can reach real servers; the only
+/// other clients of simulated ones are those of `measure`.
+pub fn shared_keys(dir: &Path) -> BTreeSet<String> {
+    let is_simulated = document(dir).is_some_and(|document| document.on == simulated::NAME);
+    let Ok((_, history)) = History::open(&dir.join(HISTORY)) else { return BTreeSet::new() };
+    let keys: BTreeSet<_> = history.operations().iter().map(|own| &own.key).collect();
+    keys.into_iter().filter(|key| !is_simulated || key.starts_with(measure::KEY_PREFIX)).cloned().collect()
+}
+
+fn document(dir: &Path) -> Option<RunDocument> {
+    serde_json::from_str(&fs::read_to_string(dir.join("run.json")).ok()?).ok()
 }
 
 /// Returns the directory with the journals of a run.
@@ -80,8 +98,7 @@ pub fn options(dir: &Path) -> Result<Options, Failure> {
         )),
         _ => Failure::at(&path, &error),
     })?;
-    let document = fs::read_to_string(dir.join("run.json")).unwrap_or_default();
-    let document: Option<RunDocument> = serde_json::from_str(&document).ok();
+    let document = document(dir);
     let flags = document.as_ref().map_or(&[][..], |document| &document.node_flags);
     let is_running = document.as_ref().is_some_and(|document| document.ended_at_us.is_none());
     let mut options = Options::weakened(spec::without(flags)?.0);
@@ -142,22 +159,26 @@ pub fn validation(report: Report) -> Validation {
         properties: judged.collect(),
         figures: report.figures,
         events: report.events,
+        writes: report.writes,
     }
 }
 
-/// Checks the clients' history, if there is one.
-///
-/// # Panics
-///
-/// If the verdict contradicts the exit code of the check, which would be a bug.
-pub fn linearizability(path: &Path) -> Option<Linearizability> {
+/// Checks the history of a run's clients, if there is one. `log` has all committed writes to the `shared` keys, if they are
+/// known.
+pub fn linearizability(
+    dir: &Path,
+    shared: &BTreeSet<String>,
+    log: Option<&[LoggedWrite]>,
+) -> Option<Linearizability> {
+    let path = dir.join(HISTORY);
     if !path.exists() {
         return None;
     }
     let none = |verdict, exit, says: String| {
-        Some(Linearizability { verdict, exit, says, operations: 0, writes: 0, picture: String::new() })
+        let (picture, added) = Default::default();
+        Some(Linearizability { verdict, exit, says, operations: 0, writes: 0, picture, added })
     };
-    let history = match History::open(path) {
+    let mut history = match History::open(&path) {
         Ok((_, history)) => history,
         Err(error @ (HistoryError::Empty | HistoryError::NothingDone(_))) => {
             return none(Verdict::Vacuous, exit::VACUOUS, error.to_string());
@@ -167,24 +188,38 @@ pub fn linearizability(path: &Path) -> Option<Linearizability> {
             return none(Verdict::Error, failure.exit, failure.message);
         }
     };
-    let operations = history.operations();
-    let is_write = |action: &Action| *action != Action::Get;
-    let writes = operations.iter().filter(|operation| operation.is_done() && is_write(&operation.action));
-    let judged = linearizable::judge(&history, Limits::default());
+    let is_acknowledged = |own: &&Operation| own.is_done() && own.action != Action::Get;
+    let operations = history.operations().len() as u64;
+    let writes = history.operations().iter().filter(is_acknowledged).count() as u64;
+    // A person may repeat a failed write with another program, but does not guess the values of a scenario or a load.
+    let has_scenario = document(dir).is_some_and(|document| document.scenario.is_some());
+    let is_unique = |own: &Operation| {
+        matches!(own.action, Action::Put(_) | Action::Cas { value: Some(_), .. })
+            && (has_scenario || own.key.starts_with(load::KEY_PREFIX))
+    };
+    let added = history.complete(log.unwrap_or_default(), is_unique);
+    let judged = match linearizable::judge(&history, Limits::default()) {
+        Order::NotLinearizable { key, .. } if log.is_none() && shared.contains(&key) => Order::Undecided {
+            key,
+            why: "other clients may have written it, and only complete journals show that",
+        },
+        judged => judged,
+    };
     let (verdict, picture) = match &judged {
         Order::Linearizable => (Verdict::Verified, String::new()),
         Order::NotLinearizable { evidence, .. } => (Verdict::Violated, evidence.to_string()),
         Order::Undecided { .. } => (Verdict::Incomplete, String::new()),
     };
     let says = match &judged {
-        Order::Linearizable => "the history is linearizable".to_string(),
+        Order::Linearizable if added.is_empty() => "the history is linearizable".to_string(),
+        Order::Linearizable => {
+            "the history is linearizable, with further writes from the servers' logs".to_string()
+        }
         Order::NotLinearizable { key, evidence } if evidence.is_stale_read => {
             format!("stale read of key {key:?}")
         }
         Order::NotLinearizable { key, .. } => format!("the operations on key {key:?} are not linearizable"),
         Order::Undecided { key, why } => format!("undecided for key {key:?}: {why}"),
     };
-    let (operations, writes) = (operations.len() as u64, writes.count() as u64);
-    assert_eq!(judged.exit() == exit::OK, verdict == Verdict::Verified);
-    Some(Linearizability { verdict, exit: judged.exit(), says, operations, writes, picture })
+    Some(Linearizability { verdict, exit: judged.exit(), says, operations, writes, picture, added })
 }

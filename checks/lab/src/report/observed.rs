@@ -3,6 +3,8 @@
 //! The servers' own logs on disk ([`DiskWrite`]) have every entry, term and vote in order, but no times. Times come from
 //! the events and samples. A server's log at a moment is the part that goes with its term and commitIndex then.
 
+mod writes;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hasher};
 
@@ -26,10 +28,10 @@ pub type Logs = BTreeMap<String, Vec<DiskWrite>>;
 /// An entry by its index and term. Its content, and its predecessor, must be the same on all servers.
 type Id = (u64, u64);
 
-/// Checks the logs of all servers, and derives the figures and events of the report.
-pub fn validation(run: &Run, logs: &Logs) -> Validation {
+/// Checks the logs of all servers, and derives the figures and events of the report. Lists the writes to `keys`.
+pub fn validation(run: &Run, logs: &Logs, keys: &BTreeSet<String>) -> Validation {
     let system = run.document.as_ref().and_then(|document| document.system.clone()).unwrap_or_default();
-    let writes = logs.values().map(Vec::len).sum::<usize>();
+    let writes = logs.values().flatten().filter(|write| !matches!(write, DiskWrite::Key(_))).count();
     let finals: BTreeMap<_, _> = logs.iter().map(|(server, writes)| (server, Log::replay(writes))).collect();
     let figures = figures(run, logs, &finals);
     let judged = |name: &str, violated: Option<String>, says: &str| Judged {
@@ -58,6 +60,7 @@ pub fn validation(run: &Run, logs: &Logs) -> Validation {
         lines: vec![format!("{system} wrote {} entries and votes", grouped(writes as u64))],
         properties,
         events: events(run, logs, &figures),
+        writes: Some(writes::writes(run, logs, keys)),
         figures,
     }
 }
@@ -94,6 +97,7 @@ impl<'a> Log<'a> {
             }
             DiskWrite::Entry { index, .. } | DiskWrite::Snapshot { index, .. }
                 if *index <= self.snapshot.0 => {}
+            DiskWrite::Key(_) => {}
             DiskWrite::Entry { index, term, value, digest } => {
                 let keep = self.entries.partition_point(|((own, _), ..)| own < index);
                 let removed = self.entries.split_off(keep);

@@ -253,7 +253,13 @@ fn request_events(request: &Operation) -> Vec<Event> {
 /// that were leaders then are involved.
 fn stale_read(sources: &Sources, read: &Operation) -> Option<stream::Violation> {
     let Outcome::Read(value) = &read.outcome else { return None };
-    let same_key = sources.run.requests.iter().map(|(_, own)| own).filter(|own| own.key == read.key);
+    let judged = sources.judgements.linearizability.as_ref();
+    if judged.is_some_and(|own| own.verdict != Verdict::Violated) {
+        // The requests on the page are only a part of the history.
+        return None;
+    }
+    let requests = sources.run.requests.iter().map(|(_, own)| own);
+    let same_key = requests.chain(judged.iter().flat_map(|own| &own.added)).filter(|own| own.key == read.key);
     let writes = same_key.filter_map(|own| match (&own.action, &own.outcome) {
         (Action::Put(value), _) => Some((Some(value), own)),
         (Action::Delete, _) => Some((None, own)),

@@ -409,8 +409,11 @@ fn faults(run: &Run, counts: Option<&[FaultCount]>) -> Reason {
 fn acknowledged(findings: &Findings, linearizability: Option<&Linearizability>) -> Reason {
     let what = "acknowledged";
     // Single operations of a scenario are in the history, but not in `load.jsonl`.
-    let done = findings.clients.done.max(linearizability.map_or(0, |own| own.writes));
-    let writes = linearizability.map(|own| own.writes);
+    let writes = linearizability.map(|own| match own.writes {
+        0 => own.added.iter().filter(|write| write.is_done()).count() as u64,
+        writes => writes,
+    });
+    let done = findings.clients.done.max(writes.unwrap_or(0));
     if done == 0 || writes == Some(0) {
         let missing = if done == 0 { "operation" } else { "write" };
         let says = format!("no {missing} was acknowledged, so the run proves nothing about lost data");

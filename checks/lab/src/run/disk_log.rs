@@ -38,6 +38,28 @@ pub enum DiskWrite {
         /// Term of this entry.
         term: u64,
     },
+    /// The meaning of an entry for a key. This is no write to the disk of its own.
+    Key(KeyWrite),
+}
+
+/// A write to the key-value store in an entry.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct KeyWrite {
+    /// Index of the entry.
+    pub index: u64,
+    /// Term of the entry.
+    pub term: u64,
+    /// Key.
+    pub key: String,
+    /// End of a range of keys that starts at `key`, exclusive. As in etcd, `"\0"` means that it has no end.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub until: Option<String>,
+    /// New value; `None` for a delete.
+    pub value: Option<String>,
+    /// True for a compare-and-swap, or a transaction.
+    pub is_conditional: bool,
+    /// Whether the write takes effect if its entry is committed; `None` if the log does not show that.
+    pub has_effect: Option<bool>,
 }
 
 /// Reads the writes of all servers from a directory. Files of other kinds are skipped.

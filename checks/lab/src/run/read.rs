@@ -15,6 +15,7 @@ use super::clock::seconds;
 use super::files::{EventLine, FaultLine, RunDocument, SCHEMA, ScenarioDocument, Second};
 use super::measured;
 use super::sample::Sample;
+use crate::cluster::load;
 use crate::scenario::{Command, Operate, Scenario, Violation};
 use raftlab_judge::history::{Action, History, HistoryError, Operation};
 
@@ -179,7 +180,7 @@ pub fn read(dir: &Path) -> Result<Run, Failure> {
         run.steps = scenario.steps.into_iter().map(|step| step.command).collect();
         run.requests = requests(&run.steps, &history);
     } else {
-        let own = history.iter().filter(|own| !own.key.starts_with("load/")).take(REQUESTS_MAX);
+        let own = history.iter().filter(|own| !own.key.starts_with(load::KEY_PREFIX)).take(REQUESTS_MAX);
         run.requests = own.map(|own| (String::new(), own.clone())).collect();
     }
     if dir.join("scenario.json").exists() {

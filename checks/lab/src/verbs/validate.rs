@@ -34,16 +34,18 @@ pub struct ValidateArgs {
 pub fn validate(args: &ValidateArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
     let dir = common.out.as_deref().map(|out| RunDir::create(Some(out), "validate")).transpose()?;
     let mut options = Options::default();
-    let (mut journals, mut clients) = (args.dir.clone(), None);
-    if args.dir.join(JOURNALS).is_dir() {
+    let (mut journals, is_run) = (args.dir.clone(), args.dir.join(JOURNALS).is_dir());
+    if is_run {
         // The run recorded which servers were killed, the disabled rule, and the history of its clients.
-        options = judgements::options(&args.dir)?;
+        options = Options { keys: judgements::shared_keys(&args.dir), ..judgements::options(&args.dir)? };
         journals = args.dir.join(JOURNALS);
-        clients = judgements::linearizability(&args.dir.join("history.jsonl"));
     }
     options.killed.extend(&args.killed);
     options.without = args.without.or(options.without);
     let report = journals::validate(&journals, &options);
+    let clients = is_run
+        .then(|| judgements::linearizability(&args.dir, &options.keys, report.writes.as_deref()))
+        .flatten();
     let json = serde_json::to_string_pretty(&report).map_err(|error| Failure::internal(error.to_string()))?;
     if let Some(dir) = dir {
         dir.write("report.json", &json)?;

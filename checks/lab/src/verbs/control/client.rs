@@ -7,14 +7,15 @@ use std::path::{Path, PathBuf};
 
 use raftlab_check::failure::Failure;
 use raftlab_check::verdict::exit;
+use raftlab_node::peers::server_name;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::net::UnixStream;
 
 use super::socket::connect;
 use super::{Reply, Request};
 use crate::cluster::processes::node::KEY;
-use crate::run::files::RunDocument;
-use crate::scenario::{Command, Operate};
+use crate::run::files::{RunDocument, ServerDocument};
+use crate::scenario::{Command, Operate, Target};
 
 /// A connection to a run on which a request was sent, and its replies are read.
 #[derive(Debug)]
@@ -23,22 +24,35 @@ pub struct Conversation {
 }
 
 /// Carries out `lab ctl put KEY VALUE` and `lab ctl get KEY` on the running cluster, and returns the exit code. The run
-/// records them in its history. Returns `None` for anything else, which `ctl` does by itself.
+/// records them in its history. With endpoints, that is done only for a read that the first of them answers: this is how
+/// a person asks a deposed leader. Returns `None` for anything else, which `ctl` does by itself. The journals show its
+/// writes.
 pub fn operate(arguments: &[OsString]) -> Option<u8> {
-    let words: Vec<_> = arguments.iter().map(|argument| argument.to_str()).collect::<Option<_>>()?;
+    let mut words: Vec<_> = arguments.iter().map(|argument| argument.to_str()).collect::<Option<_>>()?;
+    let mut endpoints = std::env::var("RAFTLAB_ENDPOINTS").ok();
+    if let Some(at) = words.iter().position(|word| word.starts_with("--endpoints")) {
+        let given = words.remove(at).strip_prefix("--endpoints=");
+        endpoints = Some(given.or_else(|| (at < words.len()).then(|| words.remove(at)))?.to_string());
+    }
     let (key, value) = match words[..] {
-        [_, "put", key, value] => (key, Some(value.to_string())),
+        _ if words.iter().any(|word| word.starts_with('-')) => return None,
+        [_, "put", key, value] if endpoints.is_none() => (key, Some(value.to_string())),
         [_, "get", key] => (key, None),
         _ => return None,
     };
-    if std::env::var_os("RAFTLAB_ENDPOINTS").is_some() || words.iter().any(|word| word.starts_with('-')) {
-        return None;
-    }
-    let name = format!("ctl-{}", std::process::id());
-    let operate = Operate { name, key: key.to_string(), value, to: None };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?;
     runtime.block_on(async {
-        let (_, connection) = find(None).await.ok()?;
+        let (dir, connection) = find(None).await.ok()?;
+        let to = match &endpoints {
+            Some(endpoints) => {
+                let is_first =
+                    |own: &ServerDocument| endpoints.split(',').next() == Some(&own.http.to_string());
+                Some(Target::Server(server_name(&servers(&dir)?.into_iter().find(is_first)?.server).ok()?))
+            }
+            None => None,
+        };
+        let operate =
+            Operate { name: format!("ctl-{}", std::process::id()), key: key.to_string(), value, to };
         let request = Request::Execute(Command::Operate(operate));
         let reply = Conversation::begin(connection, &request).await.ok()?.next().await;
         Some(match reply {
@@ -46,6 +60,7 @@ pub fn operate(arguments: &[OsString]) -> Option<u8> {
                 println!("{response}");
                 exit::OK
             }
+            _ if to.is_some() => return None,
             Ok(Reply::Refused { exit, message }) | Err(Failure { exit, message }) => {
                 raftlab_check::console::print_error(&message);
                 exit
@@ -74,10 +89,13 @@ pub fn with_endpoints(mut arguments: Vec<OsString>) -> Vec<OsString> {
 fn endpoints() -> Option<(PathBuf, String)> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?;
     let (dir, _) = runtime.block_on(find(None)).ok()?;
-    let document = fs::read_to_string(dir.join("run.json")).ok()?;
-    let RunDocument { servers, .. } = serde_json::from_str(&document).ok()?;
-    let http: Vec<_> = servers.iter().map(|server| server.http.to_string()).collect();
+    let http: Vec<_> = servers(&dir)?.iter().map(|server| server.http.to_string()).collect();
     (!http.is_empty()).then(|| (dir, http.join(",")))
+}
+
+fn servers(run: &Path) -> Option<Vec<ServerDocument>> {
+    let document = fs::read_to_string(run.join("run.json")).ok()?;
+    serde_json::from_str(&document).ok().map(|document: RunDocument| document.servers)
 }
 
 /// Connects to the cluster that runs in `dir`, or by default to the newest running one in `runs`. Returns its directory

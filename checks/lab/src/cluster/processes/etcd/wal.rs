@@ -3,20 +3,19 @@
 //! Each record is a length in 8 bytes, a protobuf message, and padding. The messages are `walpb.Record`, and inside of it
 //! `raftpb.Entry`, `raftpb.HardState` or `walpb.Snapshot`.
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::hash::{DefaultHasher, Hasher};
 use std::path::Path;
 
 use raftlab_check::failure::Failure;
 
-use crate::run::disk_log::DiskWrite;
+use crate::run::disk_log::{DiskWrite, KeyWrite};
 
 /// Maximum length of an entry's text, in characters.
 const VALUE_MAX: usize = 60;
 
-/// The fields of a protobuf message, by number. Numbers and bytes that are missing count as 0 and empty.
-struct Message<'a>(BTreeMap<u64, Field<'a>>);
+/// The fields of a protobuf message, each with its number. Numbers and bytes that are missing count as 0 and empty.
+struct Message<'a>(Vec<(u64, Field<'a>)>);
 
 enum Field<'a> {
     Number(u64),
@@ -33,12 +32,23 @@ pub fn read(dir: &Path, name: &dyn Fn(u64) -> Option<String>) -> Result<Vec<Disk
     let files = files.map(|file| file.path()).filter(|path| path.extension().is_some_and(|own| own == "wal"));
     let mut files: Vec<_> = files.collect();
     files.sort();
-    let mut writes = Vec::new();
+    let (mut writes, mut is_certain) = (Vec::new(), true);
     for path in files {
         let bytes = fs::read(&path).map_err(|error| Failure::at(&path, &error))?;
         let mut rest = &bytes[..];
         while let Some(record) = record(&mut rest) {
-            writes.extend(write(&Message::parse(record), name));
+            let record = Message::parse(record);
+            writes.extend(write(&record, name));
+            let entry = Message::parse(record.bytes(3));
+            if record.number(1) == 2 && entry.number(1) == 0 {
+                let request = Message::parse(entry.bytes(4));
+                // After an alarm, or with authentication, etcd may refuse a write that is already in its log.
+                is_certain &= !request.0.iter().any(|(field, _)| matches!(field, 10 | 1000));
+                let (index, term, has_effect) =
+                    (entry.number(3), entry.number(2), is_certain.then_some(true));
+                let entry = KeyWrite { index, term, has_effect, ..KeyWrite::default() };
+                writes.extend(key_writes(&request, [4, 5, 6], &entry).into_iter().map(DiskWrite::Key));
+            }
         }
     }
     Ok(writes)
@@ -80,6 +90,37 @@ fn write(record: &Message<'_>, name: &dyn Fn(u64) -> Option<String>) -> Option<D
     }
 }
 
+/// Returns the writes in an `InternalRaftRequest` or a `RequestOp`, given the numbers of its fields for a put, a delete and
+/// a transaction. `entry` has what is known from outside of the request.
+fn key_writes(request: &Message<'_>, fields: [u64; 3], entry: &KeyWrite) -> Vec<KeyWrite> {
+    let [put, delete, transaction] = fields.map(|field| Message::parse(request.bytes(field)));
+    let mut writes = Vec::new();
+    if !put.0.is_empty() {
+        let (key, has_lease) = (text(put.bytes(1)), put.number(3) != 0);
+        let write = KeyWrite { key, has_effect: entry.has_effect.filter(|_| !has_lease), ..entry.clone() };
+        // The put fails if its lease is gone, and the key is deleted at any time when the lease ends.
+        writes.extend(has_lease.then(|| write.clone()));
+        let keeps_value = put.number(5) != 0;
+        writes.extend((!keeps_value).then(|| KeyWrite { value: Some(text(put.bytes(2))), ..write }));
+    }
+    if !delete.0.is_empty() {
+        let until = Some(text(delete.bytes(2))).filter(|until| !until.is_empty());
+        writes.push(KeyWrite { key: text(delete.bytes(1)), until, ..entry.clone() });
+    }
+    // The log does not show which branch of a transaction is taken.
+    let branch = KeyWrite { is_conditional: true, has_effect: None, ..entry.clone() };
+    for field in &transaction.0 {
+        if let (2 | 3, Field::Bytes(operation)) = field {
+            writes.extend(key_writes(&Message::parse(operation), [2, 3, 4], &branch));
+        }
+    }
+    writes
+}
+
+fn text(bytes: &[u8]) -> String {
+    String::from_utf8_lossy(bytes).into_owned()
+}
+
 /// Describes a `raftpb.ConfChange`.
 fn change(bytes: &[u8], name: &dyn Fn(u64) -> Option<String>) -> String {
     let change = Message::parse(bytes);
@@ -95,7 +136,6 @@ fn change(bytes: &[u8], name: &dyn Fn(u64) -> Option<String>) -> String {
 /// Describes an `etcdserverpb.InternalRaftRequest`.
 fn command(bytes: &[u8]) -> String {
     let request = Message::parse(bytes);
-    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     let (put, delete) = (Message::parse(request.bytes(4)), Message::parse(request.bytes(5)));
     if bytes.is_empty() {
         "no-op".into()
@@ -116,7 +156,7 @@ fn command(bytes: &[u8]) -> String {
 impl<'a> Message<'a> {
     /// Parses a message, up to the first mistake.
     fn parse(mut bytes: &'a [u8]) -> Message<'a> {
-        let mut fields = BTreeMap::new();
+        let mut fields = Vec::new();
         while let Some(key) = varint(&mut bytes) {
             let length = match key & 7 {
                 0 => {
@@ -129,17 +169,21 @@ impl<'a> Message<'a> {
                 _ => None,
             };
             let Some(field) = length.and_then(|length| bytes.split_off(..length)) else { break };
-            fields.insert(key >> 3, Field::Bytes(field));
+            fields.push((key >> 3, Field::Bytes(field)));
         }
         Message(fields)
     }
 
+    fn get(&self, field: u64) -> Option<&Field<'a>> {
+        self.0.iter().rfind(|(number, _)| *number == field).map(|(_, field)| field)
+    }
+
     fn number(&self, field: u64) -> u64 {
-        if let Some(Field::Number(number)) = self.0.get(&field) { *number } else { 0 }
+        if let Some(Field::Number(number)) = self.get(field) { *number } else { 0 }
     }
 
     fn bytes(&self, field: u64) -> &'a [u8] {
-        if let Some(Field::Bytes(bytes)) = self.0.get(&field) { bytes } else { &[] }
+        if let Some(Field::Bytes(bytes)) = self.get(field) { bytes } else { &[] }
     }
 }
 

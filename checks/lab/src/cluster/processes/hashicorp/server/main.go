@@ -204,7 +204,7 @@ func (s *state) Apply(entry *raft.Log) interface{} {
 		return object{"session": entry.Index}
 	}
 	if command.Session == nil {
-		return s.execute(entry.Index, &command)
+		return s.execute(entry, &command)
 	}
 	last, isOpen := s.Sessions[command.Session.ID]
 	if !isOpen {
@@ -221,18 +221,23 @@ func (s *state) Apply(entry *raft.Log) interface{} {
 		repeated["repeated"] = true
 		return repeated
 	}
-	answer := s.execute(entry.Index, &command)
+	answer := s.execute(entry, &command)
 	s.Sessions[command.Session.ID] = answered{command.Session.Sequence, answer}
 	return answer
 }
 
-func (s *state) execute(index uint64, command *request) object {
+func (s *state) execute(entry *raft.Log, command *request) object {
+	index, isSwap := entry.Index, command.Op == "cas"
 	old, existed := s.Pairs[command.Key]
+	hasEffect := !isSwap || existed == (command.Expected != nil) && (!existed || old.Value == *command.Expected)
+	s.disk.write("key", object{
+		"index": index, "term": entry.Term, "key": command.Key, "value": command.Value,
+		"is_conditional": isSwap, "has_effect": hasEffect,
+	})
 	answer := object{"revision": index, "existed": existed, "repeated": false}
-	if command.Op == "cas" {
-		isEqual := existed == (command.Expected != nil) && (!existed || old.Value == *command.Expected)
-		answer = object{"revision": index, "swapped": isEqual, "value": nil, "repeated": false}
-		if !isEqual {
+	if isSwap {
+		answer = object{"revision": index, "swapped": hasEffect, "value": nil, "repeated": false}
+		if !hasEffect {
 			answer["revision"] = 0
 			if existed {
 				answer["value"] = old.Value

@@ -1,0 +1,54 @@
+//! Lists the committed writes to some keys, whichever client sent them.
+
+use std::collections::{BTreeSet, HashSet};
+
+use raftlab_core::{Entry, Payload, Sequence, SessionId};
+use raftlab_node::kv::{Bytes, Command, Operation, Outcome, Response, Store};
+
+use crate::history::LoggedWrite;
+
+/// A state machine that applies the cluster's log once, and notes the writes to some keys.
+#[derive(Debug, Default)]
+pub struct Writes {
+    keys: BTreeSet<String>,
+    store: Store,
+    /// Requests that were executed. The store has its own table, but a bug there must not look like another client.
+    executed: HashSet<(SessionId, Sequence)>,
+    /// The writes, in the order of the log.
+    pub list: Vec<LoggedWrite>,
+}
+
+impl Writes {
+    /// Creates an empty list for these keys.
+    pub fn new(keys: BTreeSet<String>) -> Writes {
+        Writes { keys, ..Writes::default() }
+    }
+
+    /// Applies the next entry, which a server first applied at `at_us`. No read that ended before can have seen it, and
+    /// every read that starts later must.
+    pub fn apply(&mut self, entry: &Entry, at_us: u64) {
+        if self.keys.is_empty() {
+            return;
+        }
+        let (Outcome::Done { response, is_repeated: false }, Payload::Command(command)) =
+            (self.store.apply(entry), &entry.payload)
+        else {
+            return;
+        };
+        let Ok(Command::Execute { request, operation }) = Command::decode(command) else { return };
+        let text = |bytes: &Bytes| String::from_utf8_lossy(&bytes.0).into_owned();
+        let key = text(operation.key());
+        if !self.keys.contains(&key)
+            || request.is_some_and(|own| !self.executed.insert((own.session, own.sequence)))
+        {
+            return;
+        }
+        let (value, is_conditional) = match &operation {
+            Operation::Put { value, .. } => (Some(text(value)), false),
+            Operation::Delete { .. } => (None, false),
+            Operation::CompareAndSwap { value, .. } => (value.as_ref().map(text), true),
+        };
+        let has_effect = Some(matches!(response, Response::Done { .. }));
+        self.list.push(LoggedWrite { key, value, is_conditional, has_effect, between_us: (at_us, at_us) });
+    }
+}

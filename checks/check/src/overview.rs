@@ -2,13 +2,15 @@
 
 use raftlab_viewer::{escape, fill};
 
+use crate::verdict::Verdict;
+
 /// A part of the page, usually about one run.
 #[derive(Clone, Debug, Default)]
 pub struct Part {
     /// Heading.
     pub title: String,
-    /// Name of the verdict, such as `VERIFIED`. Empty if the part has none.
-    pub verdict: String,
+    /// Verdict, if the part has one.
+    pub verdict: Option<Verdict>,
     /// Paragraphs.
     pub text: Vec<String>,
     /// Lines of evidence.
@@ -46,14 +48,11 @@ pub struct Row {
 }
 
 impl Part {
-    /// Creates the part about a run in the directory `name`, which is next to the page. `verdict` is the line that the
-    /// run has printed: `VERIFIED  …   exit 0`.
-    pub fn of_run(name: &str, title: &str, verdict: &str) -> Part {
-        let (word, text) = verdict.split_once("  ").unwrap_or((verdict, ""));
-        let text = text.split("   exit").next().unwrap_or_default();
+    /// Creates the part about a run in the directory `name`, which is next to the page. `text` explains the verdict.
+    pub fn of_run(name: &str, title: &str, verdict: Verdict, text: &str) -> Part {
         Part {
             title: title.to_string(),
-            verdict: word.to_string(),
+            verdict: Some(verdict),
             text: vec![text.to_string()],
             links: vec![
                 ("the story".to_string(), format!("{name}/index.html")),
@@ -87,13 +86,14 @@ fn paragraphs(all: &[String]) -> String {
 }
 
 fn section(part: &Part) -> String {
-    let verdict = match part.verdict.as_str() {
-        "" => String::new(),
-        name => {
-            let tone = if name == "VERIFIED" { "good" } else { "bad" };
-            format!("<b class=\"{tone}\">{}</b> ", escape(name))
-        }
-    };
+    let verdict = part.verdict.map_or(String::new(), |verdict| {
+        let tone = match verdict {
+            Verdict::Verified => "good",
+            Verdict::ViolatedAsExpected => "expected",
+            _ => "bad",
+        };
+        format!("<b class=\"{tone}\">{verdict}</b> ")
+    });
     let text = paragraphs(&part.text);
     let evidence = evidence(part) + &systems(&part.systems);
     let picture = match part.picture.as_str() {
@@ -123,7 +123,7 @@ fn evidence(Part { evidence, has_columns, verdict, .. }: &Part) -> String {
     let class = if *has_columns { " class=\"columns\" tabindex=\"0\"" } else { "" };
     let lines: Vec<_> = evidence.iter().map(|line| escape(line)).collect();
     let text = format!("<pre{class}>{}</pre>\n", lines.join("\n"));
-    if verdict != "VERIFIED" {
+    if *verdict != Some(Verdict::Verified) {
         return text;
     }
     format!("<details><summary>Evidence</summary>\n{text}</details>\n")

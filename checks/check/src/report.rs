@@ -296,7 +296,7 @@ impl CheckReport {
     /// Explains the verdict in one sentence.
     fn explanation(&self, outcome: &Outcome) -> String {
         match self.verdict {
-            Verdict::Verified => self.verdict.explanation().to_string(),
+            Verdict::Verified | Verdict::ViolatedAsExpected => self.verdict.explanation().to_string(),
             Verdict::Incomplete => match &outcome.violation {
                 Some(endless) => {
                     let repeated = endless.story.most_repeated().map(|step| format!("; it repeats {step}"));
@@ -355,7 +355,7 @@ impl LevelReport {
 /// Returns the colored symbol of a verdict: `✔`, `…` or `✗`.
 pub fn mark(verdict: Verdict, console: &Console) -> String {
     match verdict {
-        Verdict::Verified => console.green("✔"),
+        Verdict::Verified | Verdict::ViolatedAsExpected => console.green("✔"),
         Verdict::Incomplete => console.yellow("…"),
         Verdict::Violated | Verdict::Unexpected | Verdict::Vacuous | Verdict::Error => console.red("✗"),
     }
@@ -430,7 +430,7 @@ pub fn paint(verdict: Verdict, console: &Console) -> String {
     let text = verdict.to_string();
     match verdict {
         Verdict::Verified => console.green(&text),
-        Verdict::Incomplete | Verdict::Vacuous => console.yellow(&text),
+        Verdict::ViolatedAsExpected | Verdict::Incomplete | Verdict::Vacuous => console.yellow(&text),
         Verdict::Violated | Verdict::Unexpected | Verdict::Error => console.red(&text),
     }
 }

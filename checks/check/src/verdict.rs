@@ -11,6 +11,9 @@ pub enum Verdict {
     /// The search visited every state within the bounds. It reached all witnesses, took every kind of action, and found
     /// no violation.
     Verified,
+    /// A property is violated on purpose: a rule was disabled, or a scenario says `violates`. Everything else passed.
+    #[serde(rename = "VIOLATED, as expected")]
+    ViolatedAsExpected,
     /// No violation was found, but a limit stopped the search.
     Incomplete,
     /// A property is violated, and there is a counterexample.
@@ -63,7 +66,7 @@ impl Verdict {
     /// Returns the exit code.
     pub fn exit(self) -> u8 {
         match self {
-            Verdict::Verified => exit::OK,
+            Verdict::Verified | Verdict::ViolatedAsExpected => exit::OK,
             Verdict::Incomplete => exit::INCOMPLETE,
             Verdict::Violated => exit::VIOLATED,
             Verdict::Unexpected => exit::UNEXPECTED,
@@ -76,6 +79,7 @@ impl Verdict {
     pub fn explanation(self) -> &'static str {
         match self {
             Verdict::Verified => "all states explored, no violation",
+            Verdict::ViolatedAsExpected => "a property is violated on purpose",
             Verdict::Incomplete => "no violation, but the search stopped early",
             Verdict::Violated => "a property is violated",
             Verdict::Unexpected => "the scenario expected something else",
@@ -84,16 +88,23 @@ impl Verdict {
         }
     }
 
+    /// Returns the line of `verdict.txt` for a run with this verdict, an explanation and an exit code.
+    pub fn line(self, says: &str, exit: u8) -> String {
+        let separator = if self == Verdict::ViolatedAsExpected { ": " } else { "  " };
+        format!("{self}{separator}{says}   exit {exit}")
+    }
+
     /// Returns the worse of two verdicts. A violation is the worst, and VERIFIED is the best.
     #[must_use]
     pub fn worse(self, other: Verdict) -> Verdict {
         let rank = |verdict| match verdict {
             Verdict::Verified => 0,
-            Verdict::Incomplete => 1,
-            Verdict::Vacuous => 2,
-            Verdict::Error => 3,
-            Verdict::Unexpected => 4,
-            Verdict::Violated => 5,
+            Verdict::ViolatedAsExpected => 1,
+            Verdict::Incomplete => 2,
+            Verdict::Vacuous => 3,
+            Verdict::Error => 4,
+            Verdict::Unexpected => 5,
+            Verdict::Violated => 6,
         };
         if rank(other) > rank(self) { other } else { self }
     }
@@ -103,6 +114,7 @@ impl fmt::Display for Verdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(match self {
             Verdict::Verified => "VERIFIED",
+            Verdict::ViolatedAsExpected => "VIOLATED, as expected",
             Verdict::Incomplete => "INCOMPLETE",
             Verdict::Violated => "VIOLATED",
             Verdict::Unexpected => "UNEXPECTED",

@@ -524,7 +524,10 @@ fn replay_writes_a_file_and_prints_its_path() {
     assert_eq!((exit(&output), stdout(&output).trim()), (0, path));
     let page = std::fs::read_to_string(path).expect("the page was written");
     assert_eq!(page, stdout(&check("output", &["replay", TRACE, "--html", "--output", "-"])));
-    assert!(page.contains("expected violation found"), "a disabled rule is expected to violate a property");
+    assert!(
+        page.contains(r#""verdict":{"name":"VIOLATED, as expected""#),
+        "a disabled rule is expected to violate a property"
+    );
 }
 
 /// Names in a list are typed in other commands, and sentences need room.

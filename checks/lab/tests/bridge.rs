@@ -230,7 +230,7 @@ fn all_traces_are_printed_in_one_table() {
     assert_eq!(code, exit::OK);
     assert!(table.contains("Election Safety violated at step"), "{table}");
     assert!(table.contains("not replayed: the bug is in the model's state machine"), "{table}");
-    let verdict = "VERIFIED  real servers replayed 87 of 99 traces: 87 violate the same property, and none with the rule \
+    let verdict = "VIOLATED, as expected: real servers replayed 87 of 99 traces: 87 violate the same property, and none with the rule \
                    enabled";
     assert!(table.contains(verdict), "{table}");
 }

@@ -44,8 +44,7 @@ fn every_scenario_meets_its_expectations() {
     let broken = std::fs::read_to_string(dir.join("bypassed/verdict.txt")).unwrap();
     assert!(broken.contains("State Machine Safety") && broken.contains("stale read"), "{broken}");
     let stale = std::fs::read_to_string(dir.join("lease/verdict.txt")).unwrap();
-    let found = "expected violation found: stale read, after `skew n1 5%`, `isolate n1`";
-    assert_eq!(stale, format!("VERIFIED  {found}   exit 0\n"));
+    assert_eq!(stale, "VIOLATED, as expected: stale read, after `skew n1 5%`, `isolate n1`   exit 0\n");
     let evidence = |name: &str| std::fs::read_to_string(dir.join(name).join("evidence.txt")).unwrap();
     let (minority, membership) = (evidence("minority"), evidence("membership"));
     assert!(minority.contains("(`isolated-write`), key x: put \"minority\": unknown"), "{minority}");
@@ -64,7 +63,9 @@ fn every_scenario_meets_its_expectations() {
     assert!(!story("lease").contains("x = old on all servers"), "a stale read is taken for the value");
     assert!(story("lease").contains(r#"was confirmed before","servers":["n1","n"#), "two servers disagree");
     let page = dir.join("index.html");
-    assert_eq!(std::fs::read_to_string(&page).unwrap().matches(">VERIFIED</b>").count(), passed);
+    let violating = SCENARIOS.iter().filter(|(_, text)| text.contains("\nviolates ")).count();
+    let verified = std::fs::read_to_string(&page).unwrap().matches(">VERIFIED</b>").count();
+    assert_eq!(verified, passed - violating);
     assert_eq!(links(&page).iter().filter(|link| link.ends_with("/index.html")).count(), passed);
     std::fs::remove_dir_all(&dir).unwrap();
 }

@@ -16,7 +16,7 @@ use crate::render::{self, Format, Headline, Options};
 use crate::story::Story;
 use crate::stream::{Detail, Verdict};
 use crate::trace::{Trace, TraceError};
-use crate::verdict::exit;
+use crate::verdict::{self, exit};
 use crate::walk::Rng;
 
 /// Report of `check replay` as JSON.
@@ -144,7 +144,7 @@ fn first<'a>(trace: &'a Trace, key: &str) -> &'a str {
 /// Returns the headline of a trace: what happened, which rule is disabled, and whether the guarantee holds with it.
 fn headline(trace: &Trace) -> Headline {
     let property = first(trace, "violates");
-    let (name, text, summary) = match gallery::named(first(trace, "rule")) {
+    let (name, summary) = match gallery::named(first(trace, "rule")) {
         Some(counterexample) => {
             let rule = format!("Disabled rule ({}): {}", counterexample.section, counterexample.statement);
             let without = format!("Without it, “{property}” is violated after {} steps", trace.steps.len());
@@ -153,13 +153,13 @@ fn headline(trace: &Trace) -> Headline {
             let with = states.and_then(|states| states.split(' ').next());
             let with =
                 with.map_or(String::new(), |states| format!("; with it, it holds in all {states} states"));
-            ("VERIFIED", "expected violation found", vec![rule, format!("{without}{with}.")])
+            (verdict::Verdict::ViolatedAsExpected, vec![rule, format!("{without}{with}.")])
         }
-        None => ("VIOLATED", "property violated", vec![format!("{}.", trace.why)]),
+        None => (verdict::Verdict::Violated, vec![format!("{}.", trace.why)]),
     };
     let facts = trace.facts.iter().map(|(key, value)| format!("{key:9} {value}")).collect();
     Headline {
-        verdict: Some(Verdict { name: name.to_string(), text: format!("{text}: {property}") }),
+        verdict: Some(Verdict { name: name.to_string(), text: property.to_string() }),
         summary: [trace.title.clone()].into_iter().chain(summary).collect(),
         property: property.to_string(),
         details: vec![Detail { title: "About this trace".to_string(), lines: facts }],

@@ -184,7 +184,7 @@ fn conclusion(suite: &SuiteReport) -> Part {
                  every state that its worlds can reach.";
     Part {
         title: suite.verdict.explanation().to_string(),
-        verdict: suite.verdict.to_string(),
+        verdict: Some(suite.verdict),
         text: vec![effort, about.to_string()],
         ..Part::default()
     }
@@ -201,7 +201,7 @@ fn part(check: &Check, reports: &[CheckReport]) -> Part {
     });
     Part {
         title: format!("{}: {}", check.name, check.explores),
-        verdict: worst(check, reports).to_string(),
+        verdict: Some(worst(check, reports)),
         text: vec![format!("What could go wrong: {}.", check.why)],
         evidence: own().map(CheckReport::summary).collect(),
         has_columns: true,

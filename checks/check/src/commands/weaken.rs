@@ -36,7 +36,7 @@ struct RuleReport {
     bug: &'static str,
     way: String,
     property: &'static str,
-    /// VERIFIED if the property is violated without the rule, and holds with it.
+    /// "VIOLATED, as expected" if the property is violated without the rule, and holds with it.
     verdict: Verdict,
     violated: bool,
     steps: Option<usize>,
@@ -76,10 +76,12 @@ pub fn weaken(args: &WeakenArgs, common: &Common, console: &Console) -> Result<u
         counterexamples.par_iter().map(|counterexample| experiment.run(counterexample)).collect::<Vec<_>>();
     let rules = rules.into_iter().collect::<Result<Vec<_>, _>>()?;
     let verdict = rules.iter().fold(Verdict::Verified, |worst, rule| worst.worse(rule.verdict));
-    if args.write && verdict == Verdict::Verified {
+    if args.write && verdict == Verdict::ViolatedAsExpected {
         index::write(&args.gallery)?;
     } else if args.write {
-        console.note("the index of the gallery was not updated, because not every rule is verified");
+        console.note(
+            "the index of the gallery was not updated, because not every rule was shown to be necessary",
+        );
     }
     let report = WeakenReport { schema: "raftlab-weaken/1", rules };
     let json = super::json(&report)?;
@@ -92,9 +94,9 @@ pub fn weaken(args: &WeakenArgs, common: &Common, console: &Console) -> Result<u
             console.note(&format!("trace   {}", trace.as_deref().unwrap_or_default()));
         }
         (WriteOut::Table, rules) if rules.len() > 1 => {
-            let verified = rules.iter().filter(|rule| rule.verdict == Verdict::Verified).count();
+            let necessary = rules.iter().filter(|rule| rule.verdict == Verdict::ViolatedAsExpected).count();
             console.print(&format!(
-                "{verified} of {} rules are necessary: without them, the property is violated\n",
+                "{necessary} of {} rules are necessary: without them, the property is violated\n",
                 rules.len()
             ));
         }
@@ -192,7 +194,7 @@ impl Experiment<'_> {
     ) -> Result<String, Failure> {
         let name = format!("{}.trace", counterexample.name);
         let mut path = self.dir.write(&name, &trace.to_string())?;
-        if self.args.write && verdict == Verdict::Verified {
+        if self.args.write && verdict == Verdict::ViolatedAsExpected {
             path = self.args.gallery.join(&name);
             fs::write(&path, trace.to_string()).map_err(|error| Failure::at(&path, &error))?;
         }
@@ -200,7 +202,7 @@ impl Experiment<'_> {
     }
 }
 
-/// Returns the verdict on one rule. VERIFIED means that the property is violated with the rule disabled, and that the
+/// Returns the verdict on one rule. "As expected" means that the property is violated with the rule disabled, and that the
 /// same world was explored completely with the rule enabled, without a violation.
 fn verdict(without_rule: &Outcome, with_rule: &Outcome) -> Verdict {
     if with_rule.violation.is_some() {
@@ -210,7 +212,7 @@ fn verdict(without_rule: &Outcome, with_rule: &Outcome) -> Verdict {
     } else if without_rule.violation.is_none() {
         Verdict::Vacuous
     } else {
-        Verdict::Verified
+        Verdict::ViolatedAsExpected
     }
 }
 
@@ -256,7 +258,7 @@ impl RuleReport {
     }
 
     fn mark(&self, console: &Console) -> String {
-        if self.verdict == Verdict::Verified { console.green("✔") } else { console.red("✗") }
+        if self.verdict == Verdict::ViolatedAsExpected { console.green("✔") } else { console.red("✗") }
     }
 
     /// Returns one line, for a list of rules.

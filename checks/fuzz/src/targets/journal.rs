@@ -43,7 +43,7 @@ pub fn run(input: &[u8], reached: &mut Reached) {
     let report = validate(&directory.0, &Options::default());
     reached.note(match report.verdict {
         Verdict::Verified => "verified runs",
-        Verdict::Violated | Verdict::Unexpected => "violated runs",
+        Verdict::Violated | Verdict::ViolatedAsExpected | Verdict::Unexpected => "violated runs",
         Verdict::Vacuous => "vacuous runs",
         Verdict::Incomplete | Verdict::Error => "runs with errors",
     });

@@ -150,8 +150,12 @@ impl Report {
             exit::OK => "every server did what the core does, and no property was violated",
             exit::VIOLATED => "a property was violated",
             exit::DIVERGED => "a process diverged from the core",
-            exit::VACUOUS => "no leader was elected, or nothing was applied: the run proves nothing",
-            _ => "the journals prove nothing",
+            exit::NOT_LINEARIZABLE => "the clients' history is not linearizable",
+            exit::UNDECIDED => "it is undecided whether the clients' history is linearizable",
+            exit::VACUOUS => {
+                "no leader was elected, or nothing was applied or acknowledged: the run proves nothing"
+            }
+            _ => "the recordings prove nothing",
         }
     }
 

@@ -1,10 +1,10 @@
 //! The end of a run: stops clients and servers, completes the files, judges them, and writes the report.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use raftlab_check::console::text_width;
 use raftlab_check::failure::Failure;
-use raftlab_check::verdict::exit;
+use raftlab_check::verdict::{Verdict, exit};
 use raftlab_node::chaos::FaultCount;
 use serde::{Deserialize, Serialize};
 
@@ -22,10 +22,24 @@ use crate::run::metrics;
 pub struct Ended {
     /// Exit code.
     pub exit: u8,
-    /// Verdict in one line.
-    pub verdict: String,
+    /// Verdict.
+    pub verdict: Verdict,
+    /// Explanation of the verdict, in one sentence.
+    pub says: String,
     /// Path of the report.
     pub report: PathBuf,
+}
+
+impl Ended {
+    /// Creates the result of a run that failed before it was judged.
+    pub fn failed(Failure { exit, message }: Failure, dir: &Path) -> Ended {
+        Ended { exit, verdict: Verdict::Error, says: message, report: dir.to_path_buf() }
+    }
+
+    /// Returns the verdict, its explanation and the exit code in one line.
+    pub fn line(&self) -> String {
+        self.verdict.line(&self.says, self.exit)
+    }
 }
 
 /// Stops all clients and servers, and completes the files.
@@ -82,7 +96,12 @@ pub async fn judge(cluster: &Cluster, progress: &Progress) -> Result<Ended, Fail
         (document.verdict, document.exit) = (judged.verdict.to_string(), judged.exit);
         run.files.replace_json("scenario.json", document)?;
     }
-    Ok(Ended { exit: judged.exit, verdict: judged.line(), report: run.dir().join("index.html") })
+    Ok(Ended {
+        exit: judged.exit,
+        verdict: judged.verdict,
+        says: judged.says,
+        report: run.dir().join("index.html"),
+    })
 }
 
 /// Writes `scenario.json`, and returns its contents. Returns `None` if the run does not follow a scenario.

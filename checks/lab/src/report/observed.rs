@@ -7,9 +7,10 @@ mod writes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hasher};
+use std::iter::once;
 
 use raftlab_check::stream::{Event, Kind, LogEntry, Mark, Role, ServerState};
-use raftlab_check::verdict::{Verdict, exit};
+use raftlab_check::verdict::Verdict;
 use raftlab_judge::journals::{Commit, Events, Figures, ServerFigures};
 use raftlab_units::format::grouped;
 
@@ -18,6 +19,9 @@ use crate::run::disk_log::DiskWrite;
 use crate::run::files::{EventLine, FaultLine};
 use crate::run::read::Run;
 use crate::run::sample::{self, Sample};
+
+/// Name of this check in the report.
+pub const WHAT: &str = "logs on disk";
 
 /// Number of log entries that a state shows.
 const ENTRIES_MAX: usize = 5;
@@ -53,11 +57,14 @@ pub fn validation(run: &Run, logs: &Logs, keys: &BTreeSet<String>) -> Validation
     if figures.advances > 0 {
         properties.push(judged("committed on a quorum", unfounded, "in every sample of a leader"));
     }
+    let violated = properties.iter().find(|own| own.holds == Some(false));
+    let verdict = if violated.is_some() { Verdict::Violated } else { Verdict::Verified };
+    let summary = format!("{system} wrote {} entries and votes", grouped(writes as u64));
     Validation {
-        what: "logs on disk",
-        verdict: Verdict::Verified,
-        exit: exit::OK,
-        lines: vec![format!("{system} wrote {} entries and votes", grouped(writes as u64))],
+        what: WHAT,
+        verdict,
+        exit: verdict.exit(),
+        lines: once(summary).chain(violated.map(|own| format!("{}: {}", own.name, own.says))).collect(),
         properties,
         events: events(run, logs, &figures),
         writes: Some(writes::writes(run, logs, keys)),

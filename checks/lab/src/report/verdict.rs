@@ -2,7 +2,7 @@
 //!
 //! A run is `VERIFIED` only if nothing is missing: complete files, replayed journals, a linearizable history, faults that
 //! fired, acknowledged operations, and a scenario whose expectations were met. A scenario can declare that it violates a
-//! property: then it must, and that violation does not count against it.
+//! property: then it must, and the run is "VIOLATED, as expected", with exit code 0.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use raftlab_units::format::{grouped, seconds};
 
 use super::findings::Findings;
 use super::followed::results;
-use super::{Judgements, Linearizability, Validation};
+use super::{Judgements, Linearizability, Validation, observed};
 use crate::run::fault_windows::FaultKind;
 use crate::run::files::Stopped;
 use crate::run::read::Run;
@@ -36,8 +36,6 @@ pub struct Reason {
     pub exit: u8,
     /// Explanation.
     pub says: String,
-    /// True if the scenario is meant to cause this violation.
-    pub is_expected: bool,
 }
 
 /// The verdict of a run.
@@ -55,7 +53,7 @@ pub struct LiveVerdict {
 
 impl Reason {
     fn new(what: &str, verdict: Verdict, exit: u8, says: impl Into<String>) -> Reason {
-        Reason { what: what.into(), verdict, exit, says: says.into(), is_expected: false }
+        Reason { what: what.into(), verdict, exit, says: says.into() }
     }
 
     fn holds(what: &str, says: impl Into<String>) -> Reason {
@@ -64,13 +62,14 @@ impl Reason {
 
     /// Returns whether the check passed, or found a violation that was expected.
     pub fn is_good(&self) -> bool {
-        self.verdict == Verdict::Verified || self.is_expected
+        matches!(self.verdict, Verdict::Verified | Verdict::ViolatedAsExpected)
     }
 
     /// Returns a one-character symbol for the result.
     pub fn mark(&self) -> &'static str {
         match self.verdict {
-            _ if self.is_good() => "✔",
+            Verdict::Verified => "✔",
+            Verdict::ViolatedAsExpected => "!",
             Verdict::Incomplete | Verdict::Vacuous => "?",
             _ => "✗",
         }
@@ -95,7 +94,7 @@ impl Reason {
 impl LiveVerdict {
     /// Returns the line of `verdict.txt`.
     pub fn line(&self) -> String {
-        format!("{}  {}   exit {}", self.verdict, self.says, self.exit)
+        self.verdict.line(&self.says, self.exit)
     }
 
     /// Combines the checks into a verdict. If all passed, `says` makes the summary from the expected violations found.
@@ -104,21 +103,22 @@ impl LiveVerdict {
         expected: &[Violation],
         says: impl FnOnce(&[&str]) -> String,
     ) -> LiveVerdict {
-        for reason in &mut reasons {
-            reason.is_expected = expected.iter().any(|violation| reason.shows(*violation));
-            reason.says += if reason.is_expected { " (expected)" } else { "" };
+        for reason in reasons.iter_mut().filter(|reason| expected.iter().any(|own| reason.shows(*own))) {
+            reason.verdict = Verdict::ViolatedAsExpected;
+            reason.says += " (expected)";
         }
-        let (expected, others): (Vec<&Reason>, Vec<&Reason>) =
-            reasons.iter().partition(|reason| reason.is_expected);
-        let verdict = others.iter().fold(Verdict::Verified, |worst, reason| worst.worse(reason.verdict));
-        let worst: Vec<_> = others.iter().filter(|own| own.verdict == verdict && !own.is_good()).collect();
+        let verdict = reasons.iter().fold(Verdict::Verified, |worst, reason| worst.worse(reason.verdict));
+        let worst: Vec<_> = reasons.iter().filter(|own| own.verdict == verdict && !own.is_good()).collect();
+        let expected = reasons.iter().filter(|own| own.verdict == Verdict::ViolatedAsExpected);
         // The replay fails whenever one of its properties does.
-        let expected: Vec<_> =
-            expected.iter().map(|own| own.violation()).filter(|what| *what != "replay").collect();
+        let expected: Vec<_> = expected
+            .map(Reason::violation)
+            .filter(|what| !["replay", observed::WHAT].contains(what))
+            .collect();
         let exit = worst.first().map_or(exit::OK, |reason| reason.exit);
         let text = |own: &Reason| match own.what.as_str() {
             // The replay's text needs no prefix: it is a whole sentence about the first violation.
-            "replay" => own.says.clone(),
+            "replay" | observed::WHAT => own.says.clone(),
             what => format!("{what}: {}", own.says),
         };
         let says = match &worst[..] {
@@ -161,7 +161,7 @@ pub fn judge(run: &Run, findings: &Findings, judgements: &Judgements) -> LiveVer
             let faults = findings.fault_windows.iter().take(CAUSES_MAX).map(|own| format!("`{}`", own.text));
             let after = faults.reduce(|all, fault| format!("{all}, {fault}"));
             let after = after.map_or(String::new(), |faults| format!(", after {faults}"));
-            return format!("expected violation found: {}{after}", violations.join(", "));
+            return format!("{}{after}", violations.join(", "));
         }
         let results = results(run, findings, judgements.validation.as_ref());
         if results.is_empty() { "every check passed".to_string() } else { results.join(". ") }

@@ -18,7 +18,7 @@ use super::cli::{On, RunArgs};
 use super::drill::Away;
 use super::{run, supervise};
 use crate::cluster::recording::JOURNALS;
-use crate::run::files::RunDocument;
+use crate::run::files::{RunDocument, ScenarioDocument};
 
 /// Arguments of `lab assignment`, which writes a learner's hand-in, or checks one.
 #[derive(Clone, Debug, Args)]
@@ -238,14 +238,22 @@ pub fn assignment(args: &AssignmentArgs, common: &Common, console: &Console) -> 
     let page = dir.join("index.html");
     fs::write(&page, draw(&dir, &systems)?).map_err(|error| Failure::at(&page, &error))?;
     let verdict = dir.join("verdict.txt");
-    let says = if systems == [On::Sim] {
-        "VERIFIED  every scenario meets its expectations   exit 0\n"
-    } else {
-        "VERIFIED  every run is complete, and the page has the verdict of each   exit 0\n"
-    };
+    let mut failed = None;
+    for (on, behaviour) in systems.iter().flat_map(|on| BEHAVIOURS.iter().map(move |own| (on, own))) {
+        // A scenario that the system does not support has no run.
+        let Ok(text) = read(&home(&dir, *on).join(behaviour.scenario).join("scenario.json")) else {
+            continue;
+        };
+        let run = serde_json::from_str(&text).ok().filter(|run: &ScenarioDocument| run.exit != exit::OK);
+        failed = failed.or(run);
+    }
+    let says =
+        failed.as_ref().map_or("VERIFIED  every scenario meets its expectations   exit 0\n".into(), |run| {
+            format!("{}  `{}` on {}: see the page   exit {}\n", run.verdict, run.scenario, run.on, run.exit)
+        });
     fs::write(&verdict, says).map_err(|error| Failure::at(&verdict, &error))?;
     console.print(&format!("page    {}\n", page.display()));
-    Ok(exit::OK)
+    Ok(failed.map_or(exit::OK, |run| run.exit))
 }
 
 /// Returns the chosen systems, in the order of the page.
@@ -271,7 +279,7 @@ fn play(scenario: &str, on: On, dir: &Path, common: &Common) -> Result<(), Failu
     let ended = run::run_silently(scenario, &args, &common)?;
     // A failed run on etcd or hashicorp/raft is shown on the page. Stop only if it was simulated or interrupted.
     if ended.exit != exit::OK && (on == On::Sim || ended.exit == exit::INCOMPLETE) {
-        return Err(Failure { exit: ended.exit, message: format!("{scenario}: {}", ended.verdict) });
+        return Err(Failure { exit: ended.exit, message: format!("{scenario}: {}", ended.line()) });
     }
     if scenario == "reads" {
         // The journals of this scenario need five times the space of everything else. `--check` writes them again.

@@ -9,7 +9,7 @@ use raftlab_check::console::{Console, columns, fit};
 use raftlab_check::failure::Failure;
 use raftlab_check::index;
 use raftlab_check::trace::Trace;
-use raftlab_check::verdict::exit;
+use raftlab_check::verdict::{Verdict, exit};
 use serde::Serialize;
 
 use crate::bridge::{BridgedTrace, GALLERY, Outcome, bridge};
@@ -78,10 +78,10 @@ fn verdict(traces: &[BridgedTrace]) -> String {
     let replayed = traces.iter().filter(|trace| matches!(trace.outcome, Outcome::Replayed(_))).count();
     let expected = replayed - traces.iter().filter_map(BridgedTrace::failure).count();
     let exit = exit_of(traces);
-    let word = match exit {
-        exit::OK => "VERIFIED",
-        exit::VACUOUS => "VACUOUS",
-        _ => "VIOLATED",
+    let verdict = match exit {
+        exit::OK => Verdict::ViolatedAsExpected,
+        exit::VACUOUS => Verdict::Vacuous,
+        _ => Verdict::Violated,
     };
     let says = match (traces.len(), replayed, expected) {
         (1, 0, _) => "real servers cannot replay this trace".to_string(),
@@ -92,7 +92,7 @@ fn verdict(traces: &[BridgedTrace]) -> String {
              rule enabled"
         ),
     };
-    format!("VERDICT {word}  {says}   exit {exit}\n")
+    format!("VERDICT {}\n", verdict.line(&says, exit))
 }
 
 fn table(traces: &[BridgedTrace]) -> String {

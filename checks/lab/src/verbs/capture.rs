@@ -52,7 +52,7 @@ pub fn all(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Fai
             let quiet = Common { out: None, quiet: true, ..common.clone() };
             let ended = run::run_silently(name, &args, &quiet)?;
             let from = runs.join(&called);
-            let verdict = format!("\nVERDICT {}\n", ended.verdict);
+            let verdict = format!("\nVERDICT {}\n", ended.line());
             let text = read(&from.join("evidence.txt"))? + &verdict;
             write(&to.join(format!("{called}.txt")), &text)?;
             let picture = format!("{called}.lanes.svg");
@@ -67,10 +67,10 @@ pub fn all(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Fai
             }
             // In a table, `|` would start the next cell.
             let cell = |text: &str| text.replace('|', "\\|");
-            let (title, verdict) = (cell(library::find(name)?.title()), cell(&ended.verdict));
+            let (title, verdict) = (cell(library::find(name)?.title()), cell(&ended.line()));
             // Writing to a string never fails.
             let _ = writeln!(rows, "| `{called}` | {title} | {links} | {verdict} |");
-            console.print(&format!("{called:24}  {}\n", ended.verdict));
+            console.print(&format!("{called:24}  {}\n", ended.line()));
             worst = if worst == exit::OK { ended.exit } else { worst };
         }
     }

@@ -9,7 +9,7 @@ use raftlab_check::cli::{Common, WriteOut};
 use raftlab_check::console::{Console, columns, fit, wrap_words};
 use raftlab_check::failure::Failure;
 use raftlab_check::overview::{self, Part, Row};
-use raftlab_check::verdict::exit;
+use raftlab_check::verdict::{Verdict, exit};
 use serde::Serialize;
 
 use super::cli::{CompareArgs, On, RunArgs, RunOptions};
@@ -33,7 +33,7 @@ struct Column<'a> {
     set: &'a [String],
     evidence: String,
     exit: u8,
-    verdict: &'a str,
+    verdict: String,
     /// Cells of the table, by the names of their rows.
     values: std::collections::BTreeMap<&'static str, String>,
 }
@@ -44,7 +44,8 @@ struct Side {
     set: Vec<String>,
     dir: std::path::PathBuf,
     exit: u8,
-    verdict: String,
+    verdict: Verdict,
+    says: String,
     figures: Vec<Figure>,
 }
 
@@ -76,9 +77,9 @@ pub fn compare(args: &CompareArgs, common: &Common, console: &Console) -> Result
         });
     }
     let two = side(other, &args.vs, "b")?;
-    let worst = if one.exit == exit::OK { &two } else { &one };
+    let worst = if one.verdict.worse(two.verdict) == one.verdict { &one } else { &two };
     let path = parent.join("verdict.txt");
-    std::fs::write(&path, format!("{}\n", worst.verdict)).map_err(|error| Failure::at(&path, &error))?;
+    std::fs::write(&path, format!("{}\n", worst.line())).map_err(|error| Failure::at(&path, &error))?;
     let conclusion = conclusion(&one, &two);
     if common.write_out == WriteOut::Json {
         let runs = [one.column(), two.column()];
@@ -95,7 +96,8 @@ pub fn compare(args: &CompareArgs, common: &Common, console: &Console) -> Result
         let second = args.other.as_ref().map_or(String::new(), |other| format!(" {other}"));
         let on = args.on.typed();
         let sides = [(&one, &two, "a"), (&two, &one, "b")];
-        let parts = sides.map(|(side, other, dir)| Part::of_run(dir, &side.label(other), &side.verdict));
+        let parts =
+            sides.map(|(side, other, dir)| Part::of_run(dir, &side.label(other), side.verdict, &side.says));
         let figures = Part { title: "In figures".into(), table: rows(&one, &two), ..Part::default() };
         let page = parent.join("index.html");
         let labels = (one.label(&two), two.label(&one));
@@ -115,7 +117,7 @@ pub fn compare(args: &CompareArgs, common: &Common, console: &Console) -> Result
             set("vs", &args.vs),
         )));
     }
-    Ok(if one.exit == exit::OK { two.exit } else { one.exit })
+    Ok(worst.exit)
 }
 
 /// Writes the page of the counterexample behind `lost-write`, with a link to the comparison. Returns a part that links to
@@ -144,18 +146,23 @@ fn run(name: &str, set: &[String], dir: &Path, on: On, seed: u64, common: &Commo
     let path = dir.join("report.json");
     let text = std::fs::read_to_string(&path).map_err(|error| Failure::at(&path, &error))?;
     let report = serde_json::from_str(&text).map_err(|error| Failure::internal(error.to_string()))?;
-    let (verdict, _) = ended.verdict.split_once("   exit").unwrap_or((&ended.verdict, ""));
+    let violated = if ended.verdict == Verdict::ViolatedAsExpected { &ended.says } else { "none" };
     Ok(Side {
         scenario: library::find(name)?.name,
         set: set.to_vec(),
         exit: ended.exit,
-        figures: figures::figures(&report, verdict, dir),
+        figures: figures::figures(&report, violated, dir),
         verdict: ended.verdict,
+        says: ended.says,
         dir: dir.to_path_buf(),
     })
 }
 
 impl Side {
+    fn line(&self) -> String {
+        self.verdict.line(&self.says, self.exit)
+    }
+
     fn label(&self, other: &Side) -> String {
         let set = self.set.join(" ");
         match (self.scenario == other.scenario, set.is_empty()) {
@@ -181,7 +188,7 @@ impl Side {
             set: &self.set,
             evidence: self.dir.display().to_string(),
             exit: self.exit,
-            verdict: &self.verdict,
+            verdict: self.line(),
             values: self.figures.iter().map(|own| (own.name, own.value.to_string())).collect(),
         }
     }
@@ -191,11 +198,7 @@ impl Side {
 fn conclusion(one: &Side, two: &Side) -> String {
     let places = [one.place(two), two.place(one)];
     let failed = [one, two].into_iter().zip(&places).filter(|(side, _)| side.exit != exit::OK);
-    let failed = failed.map(|(side, place)| {
-        let (_, reason) = side.verdict.split_once("  ").unwrap_or_default();
-        let reason = reason.split("   exit").next().unwrap_or_default();
-        format!("{}, the run fails: {reason}.", capitalized(place))
-    });
+    let failed = failed.map(|(side, place)| format!("{}, the run fails: {}.", capitalized(place), side.says));
     let mut sentences: Vec<_> = failed.collect();
     if sentences.is_empty() {
         sentences = figures::conclusion([&one.figures, &two.figures], places.each_ref().map(|own| &**own));
@@ -208,7 +211,7 @@ fn conclusion(one: &Side, two: &Side) -> String {
 /// Returns the rows of the table: a name, and the values of both runs. The first two rows have the settings and
 /// verdicts. Rows in which both values are missing, 0 or `none` are left out.
 fn rows(one: &Side, two: &Side) -> Vec<Row> {
-    let word = |side: &Side| side.verdict.split(' ').next().unwrap_or_default().to_string();
+    let word = |side: &Side| side.verdict.to_string();
     let head = Row { cells: [String::new(), one.label(two), two.label(one)], differs: false };
     let verdict = Row { differs: word(one) != word(two), cells: ["verdict".into(), word(one), word(two)] };
     let both = one.figures.iter().zip(&two.figures);

@@ -12,7 +12,6 @@ use super::cli::{ChaosArgs, LoadArgs, On, SoakArgs, UpArgs, Which};
 use super::control::{Conversation, Reply, Request, find};
 use super::start::Start;
 use super::status;
-use crate::play::end::Ended;
 use crate::report;
 use crate::report::judgements;
 use crate::run::seed::draw_seed;
@@ -186,8 +185,8 @@ fn text(reply: &Reply, is_quiet: bool) -> String {
         Reply::Done(_) if is_quiet => String::new(),
         Reply::Done(text) => format!("done: {text}\n"),
         Reply::Refused { .. } => String::new(),
-        Reply::Ended(Ended { verdict, report, .. }) => {
-            fit(&format!("report  {}\nVERDICT {verdict}\n", report.display()))
+        Reply::Ended(ended) => {
+            fit(&format!("report  {}\nVERDICT {}\n", ended.report.display(), ended.line()))
         }
     }
 }

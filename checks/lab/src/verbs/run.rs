@@ -13,7 +13,7 @@ use raftlab_check::console::{Console, wrap_words};
 use raftlab_check::failure::Failure;
 use raftlab_check::nearest::unknown;
 use raftlab_check::overview::{self, Part};
-use raftlab_check::verdict::exit;
+use raftlab_check::verdict::{Verdict, exit};
 use raftlab_server::program::Flags;
 
 use super::cli::RunArgs;
@@ -102,15 +102,17 @@ fn all(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Failure
         args.run.is_part = true;
         let common = Common { out: None, quiet: true, ..common.clone() };
         let title = library::find(name).map_or(String::new(), |scenario| scenario.title().to_string());
-        let (exit, verdict) = run_silently(name, &args, &common).map_or_else(
-            |Failure { exit, message }| (exit, format!("ERROR  {message}")),
-            |Ended { exit, verdict, .. }| (exit, verdict),
-        );
+        let ended =
+            run_silently(name, &args, &common).unwrap_or_else(|failure| Ended::failed(failure, &parent));
         let place = library::SCENARIOS.iter().position(|(known, _)| *known == name);
-        let part = Part::of_run(name, &format!("`{name}` {title}"), &verdict);
-        let result = part.text.concat();
-        lock(&parts).insert(place, part);
-        (Some(exit), if exit == exit::OK { result } else { verdict })
+        lock(&parts)
+            .insert(place, Part::of_run(name, &format!("`{name}` {title}"), ended.verdict, &ended.says));
+        let says = match ended.verdict {
+            Verdict::Verified => ended.says,
+            Verdict::ViolatedAsExpected => format!("{}: {}", ended.verdict, ended.says),
+            _ => ended.line(),
+        };
+        (Some(ended.exit), says)
     };
     let jobs = args.jobs.map_or_else(|| launcher.jobs(), usize::from);
     let (mut worst, mut verdict) =

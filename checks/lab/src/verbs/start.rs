@@ -92,7 +92,7 @@ impl Start {
             let path = ended.report.with_file_name("scenario.json");
             console.print(&fs::read_to_string(&path).map_err(|error| Failure::at(&path, &error))?);
         } else {
-            let (report, verdict) = (ended.report.display(), &ended.verdict);
+            let (report, verdict) = (ended.report.display(), ended.line());
             console.print(&fit(&format!("report  {report}\nVERDICT {verdict}\nrerun   {rerun}\n")));
         }
         Ok(ended.exit)

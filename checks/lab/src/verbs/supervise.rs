@@ -170,22 +170,13 @@ async fn supervise(plan: Plan, to: Where, listener: Option<UnixListener>) -> Res
         Err(failure) => Err(failure),
     };
     if let Some(serving) = serving {
-        let told = result.as_ref().map_or_else(|failure| failed(&cluster, failure), Clone::clone);
+        let told = result.clone().unwrap_or_else(|failure| Ended::failed(failure, cluster.run.dir()));
         ends.send_replace(Some(told));
         // Give waiting commands, such as `lab down`, time to read the result before exiting.
         let _ = tokio::time::timeout(READS_WITHIN, serving).await;
         let _ = fs::remove_file(plan.dir.join(SOCKET));
     }
     result
-}
-
-/// Returns the result of a failed run, for commands that wait for it.
-fn failed(cluster: &Cluster, Failure { exit, message }: &Failure) -> Ended {
-    Ended {
-        exit: *exit,
-        verdict: format!("ERROR  {message}   exit {exit}"),
-        report: cluster.run.dir().to_path_buf(),
-    }
 }
 
 /// Returns a flag that becomes true on Ctrl-C or SIGTERM, for commands that run several clusters.

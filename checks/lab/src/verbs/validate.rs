@@ -42,29 +42,32 @@ pub fn validate(args: &ValidateArgs, common: &Common, console: &Console) -> Resu
     }
     options.killed.extend(&args.killed);
     options.without = args.without.or(options.without);
-    let report = journals::validate(&journals, &options);
+    let mut report = journals::validate(&journals, &options);
     let clients = is_run
         .then(|| judgements::linearizability(&args.dir, &options.keys, report.writes.as_deref()))
         .flatten();
+    // A violation by the servers comes first, because it can cause wrong responses.
+    if let Some(clients) = clients.as_ref().filter(|own| report.verdict.worse(own.verdict) != report.verdict)
+    {
+        (report.verdict, report.exit) = (clients.verdict, clients.exit);
+    }
     let json = serde_json::to_string_pretty(&report).map_err(|error| Failure::internal(error.to_string()))?;
     if let Some(dir) = dir {
         dir.write("report.json", &json)?;
         dir.write("verdict.txt", &format!("{}\n", report.verdict))?;
     }
+    if let Some(clients) = clients.as_ref().filter(|_| common.write_out != WriteOut::Json) {
+        let mark = if clients.exit == exit::OK { '✔' } else { '✗' };
+        console.print(&format!("clients {mark} {}\n{}", clients.says, clients.picture));
+    }
     match common.write_out {
         WriteOut::Json => console.print(&format!("{json}\n")),
         WriteOut::Simple => console.print(&report.simple()),
-        WriteOut::Table => console.print(&report.table(console, common.verbose > 0)),
+        WriteOut::Table => {
+            console.print(&format!("{}rerun   {}\n", report.table(console, common.verbose > 0), rerun(args)));
+        }
     }
-    if let Some(clients) = clients.as_ref().filter(|_| common.write_out != WriteOut::Json) {
-        console.print(&format!("clients {}  {}\n{}", clients.verdict, clients.says, clients.picture));
-    }
-    if common.write_out == WriteOut::Table {
-        console.print(&format!("rerun   {}\n", rerun(args)));
-    }
-    // A violation by the servers comes first, because it can cause wrong responses.
-    let exits = [report.exit].into_iter().chain(clients.map(|clients| clients.exit));
-    Ok(exits.into_iter().find(|exit| *exit != exit::OK).unwrap_or(exit::OK))
+    Ok(report.exit)
 }
 
 /// Returns the command that repeats this validation.

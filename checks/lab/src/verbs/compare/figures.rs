@@ -83,8 +83,8 @@ impl fmt::Display for Amount {
     }
 }
 
-/// Returns the figures of a run, the most important ones first.
-pub fn figures(report: &Document, verdict: &str, dir: &Path) -> Vec<Figure> {
+/// Returns the figures of a run, the most important ones first. `violated` names its expected violations.
+pub fn figures(report: &Document, violated: &str, dir: &Path) -> Vec<Figure> {
     let Document { clients, leadership, servers, .. } = report;
     let time = |us: Option<f64>| us.map_or(Amount::Missing, Amount::Time);
     // Without a load, a pause between operations is no outage: the scenario itself pauses.
@@ -104,9 +104,8 @@ pub fn figures(report: &Document, verdict: &str, dir: &Path) -> Vec<Figure> {
     });
     let fsync = servers.iter().filter_map(|server| server.fsync_p50_us).max();
     let figure = |name, clause, value| Figure { name, clause, value };
-    let violated = verdict.split_once("expected violation found: ").map(|(_, properties)| properties);
     vec![
-        figure("violated", "there are violations: {}", Amount::Fact(violated.unwrap_or("none").into())),
+        figure("violated", "there are violations: {}", Amount::Fact(violated.into())),
         figure("entries truncated", "uncommitted entries are truncated ({})", truncated(&events)),
         figure(
             "unplanned leader changes",

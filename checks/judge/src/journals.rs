@@ -67,9 +67,9 @@ use self::run::{Run, Stop};
 pub struct Options {
     /// Server processes that were killed: their journals have no end record.
     pub killed: BTreeSet<IncarnationId>,
-    /// True if servers were deliberately restarted with other initial voters. If so, this is not an error: the run
-    /// shows its consequences.
-    pub has_other_initial_voters: bool,
+    /// Servers that were deliberately started with other initial voters. For them, this is not an error: the run shows
+    /// its consequences.
+    pub edited: BTreeSet<NodeId>,
     /// Keys whose writes the report lists.
     pub keys: BTreeSet<String>,
     /// True if hosts have deliberate bugs. If so, disks and messages are not compared with the journals: the run shows

@@ -198,7 +198,21 @@ impl Cluster {
         if self.backend.is_up(name) {
             return Err(Failure::data(format!("{name} is already running")));
         }
-        self.backend.start(name)
+        self.backend.start(name).inspect_err(|failure| self.add_failed_start(name, failure))
+    }
+
+    /// Records that a server did not start. The run may continue, after `try` or by hand, so the verdict must know.
+    fn add_failed_start(&self, name: NodeId, failure: &Failure) {
+        self.run.add_fault(self.run.now(), "no-start", Some(name), &failure.message);
+    }
+
+    /// Waits until a started server answers.
+    ///
+    /// # Errors
+    ///
+    /// If its process ends, or does not answer in time.
+    pub async fn await_start(&self, name: NodeId) -> Result<(), Failure> {
+        self.backend.await_start(name).await.inspect_err(|failure| self.add_failed_start(name, failure))
     }
 
     /// Starts a stopped server, and waits until it answers.
@@ -210,7 +224,7 @@ impl Cluster {
         let moment = self.run.now();
         self.begin(name)?;
         self.run.add_fault(moment, "start", Some(name), &format!("start {name}"));
-        self.backend.await_start(name).await
+        self.await_start(name).await
     }
 
     /// Stops a server in an orderly way.
@@ -231,10 +245,11 @@ impl Cluster {
     async fn end(&self, name: NodeId) -> bool {
         // Read the metrics a last time: they are lost when the process ends.
         self.backend.read_metrics(name).await;
+        let moment = self.run.now();
         let is_orderly = self.backend.stop(name).await;
         if !is_orderly {
-            let text = format!("{name} did not stop in time, and was killed");
-            self.run.add_crash(self.run.now(), ("kill", None), name, &text, self.backend.incarnation(name));
+            let text = format!("{name} did not stop in time, or stopped with an error: see {name}.log");
+            self.run.add_crash(moment, ("no-stop", None), name, &text, self.backend.incarnation(name));
         }
         is_orderly
     }

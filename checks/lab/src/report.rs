@@ -15,6 +15,7 @@
 //! | `failovers.rs` | changes of leader, each with its cause |
 //! | `followed.rs`, `configurations.rs` | consequences of each fault, and results of the run; the configurations of the cluster |
 //! | `verdict.rs` | the checks, and the verdict |
+//! | `excuses.rs` | failures of servers, and the injected faults that explain them |
 //! | `observed.rs` | figures, events and checks for another system, whose servers write no journals |
 //! | `story.rs` | the page: a stream of events for the viewer |
 //! | `lanes.rs`, `document.rs`, `timeline.rs`, `rerun.rs` | `lanes.svg`, `report.json`, `trace.jsonl`, `rerun.sh` |
@@ -23,6 +24,7 @@
 mod captured;
 mod configurations;
 pub(crate) mod document;
+mod excuses;
 mod failovers;
 pub mod findings;
 mod followed;
@@ -77,6 +79,8 @@ pub struct Validation {
     pub exit: u8,
     /// Report for people. The first line is the summary.
     pub lines: Vec<String>,
+    /// A defect of the journals that the verdict above does not show. An expected violation does not excuse it.
+    pub defect: Option<Reason>,
     /// Properties that were checked over all servers.
     pub properties: Vec<Judged>,
     /// Terms, applied entries and advances of commitIndex, for the report.

@@ -41,6 +41,7 @@ fn judgements() -> Judgements {
             figures: Figures::default(),
             events: Events::default(),
             writes: Some(Vec::new()),
+            defect: None,
         }),
         faults: Some(vec![fault("kill n1 (kill)", 1), fault("isolate n3 (link_cut)", 42)]),
         linearizability: Some(Linearizability {

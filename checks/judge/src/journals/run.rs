@@ -1,6 +1,6 @@
 //! Replays all servers of a run together, in the order of real time.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -54,8 +54,8 @@ pub struct Run {
     findings: Vec<Finding>,
     /// Initial voters of the cluster.
     initial_voters: Option<Voters>,
-    /// True if servers were restarted with other initial voters on purpose. Then a difference is no error.
-    has_other_initial_voters: bool,
+    /// Servers that were started with other initial voters on purpose.
+    edited: BTreeSet<NodeId>,
     has_host_bugs: bool,
     without: Option<Rule>,
     /// Number of replayed steps at which the whole cluster is checked next.
@@ -136,7 +136,7 @@ impl Run {
             figures: None,
             events: None,
             initial_voters: None,
-            has_other_initial_voters: options.has_other_initial_voters,
+            edited: options.edited.clone(),
             has_host_bugs: options.has_host_bugs,
             without: options.without,
             highest_commit: Index(0),
@@ -312,7 +312,7 @@ impl Run {
         if config.initial_membership().voters().contains(id) {
             let initial_voters =
                 self.initial_voters.get_or_insert_with(|| began.config.initial_voters.clone());
-            if *initial_voters != began.config.initial_voters && !self.has_other_initial_voters {
+            if *initial_voters != began.config.initial_voters && !self.edited.contains(&id) {
                 return Err(InputError::OtherInitialVoters(file()).into());
             }
         }

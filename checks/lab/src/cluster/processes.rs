@@ -231,8 +231,9 @@ impl<S: System> Backend for Arc<Processes<S>> {
     }
 
     fn explain_delay(&self, expected: &Expected) -> Option<String> {
-        // The timeouts in scenarios fit raftlab's elections.
-        let system = self.system.version().filter(|_| *expected == Expected::Leader(None))?;
+        // The timeouts in scenarios fit raftlab's elections, and only a fault calls for an election.
+        let is_election = *expected == Expected::Leader(None) && self.run.last_change_us().is_some();
+        let system = self.system.version().filter(|_| is_election)?;
         Some(format!("{system} has random election timeouts, and votes can split (§5.2)"))
     }
 

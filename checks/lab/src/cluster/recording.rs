@@ -79,6 +79,7 @@ pub struct Recording {
     /// All servers so far, and whether each still belongs to the cluster.
     servers: Mutex<BTreeMap<NodeId, bool>>,
     fault_counts: Mutex<FaultCounts>,
+    last_change_us: Mutex<Option<u64>>,
     pages: Mutex<BTreeMap<String, String>>,
     measuring: Mutex<Measuring>,
 }
@@ -97,6 +98,7 @@ impl Recording {
             ending: watch::Sender::new(false),
             servers: Mutex::default(),
             fault_counts: Mutex::default(),
+            last_change_us: Mutex::default(),
             pages: Mutex::default(),
             measuring: Mutex::default(),
             settings,
@@ -195,8 +197,14 @@ impl Recording {
     /// Records a fault with all details.
     pub fn add_fault_line(&self, line: &FaultLine) {
         self.files.faults.add(line);
+        *lock(&self.last_change_us) = Some(line.at_us());
         let mark = if ["start", "heal", "member"].contains(&line.verb.as_str()) { '+' } else { '✗' };
         self.narrator.say(line.server.as_deref().unwrap_or("all"), &format!("{mark} {}", line.text));
+    }
+
+    /// Returns the time of the last fault, repair or membership change, in microseconds.
+    pub fn last_change_us(&self) -> Option<u64> {
+        *lock(&self.last_change_us)
     }
 
     /// Records the status and the metrics of a server, or that it did not answer. The metrics are empty if only the

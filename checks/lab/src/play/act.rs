@@ -147,7 +147,7 @@ async fn restart(cluster: &Cluster, flags: &[String]) -> Result<(), Failure> {
         cluster.run.add_fault(moment, "start", Some(*server), &format!("start {server}{flags}"));
     }
     for server in &running {
-        cluster.backend.await_start(*server).await?;
+        cluster.await_start(*server).await?;
     }
     cluster.await_leader(LEADS_WITHIN).await.map(|_| ())
 }

@@ -77,7 +77,7 @@ async fn add(cluster: &Cluster, server: NodeId) -> Result<(), Failure> {
 async fn start(cluster: &Cluster, server: NodeId, note: &str) -> Result<(), Failure> {
     let moment = cluster.run.now();
     cluster.begin(server)?;
-    cluster.backend.await_start(server).await?;
+    cluster.await_start(server).await?;
     cluster.run.add_fault(moment, "start", Some(server), &format!("start {server}{note}"));
     Ok(())
 }

@@ -15,13 +15,13 @@ use crate::cluster::recording::JOURNALS;
 use crate::cluster::simulated::{self, spec};
 use crate::cluster::{load, measure};
 use crate::report::observed::{self, Logs};
-use crate::report::{Judged, Judgements, Linearizability, Validation};
+use crate::report::{Judged, Judgements, Linearizability, Reason, Validation};
 use crate::run;
 use crate::run::disk_log;
 use crate::run::fault_windows::FaultKind;
 use crate::run::files::{DELETED, FaultLine, RunDocument};
 use raftlab_judge::history::{Action, History, HistoryError, LoggedWrite, Operation};
-use raftlab_judge::journals::{self, IncarnationId, Options, Report};
+use raftlab_judge::journals::{self, IncarnationId, Kind, Options, Report};
 use raftlab_judge::linearizable::{self, Limits, Verdict as Order};
 
 /// File with the injected faults, and how often each fired after its injection.
@@ -110,10 +110,11 @@ pub fn options(dir: &Path) -> Result<Options, Failure> {
         let wrong =
             |error: &dyn std::fmt::Display| Failure::data(format!("{}:{at}: {error}", path.display()));
         let line: FaultLine = serde_json::from_str(line).map_err(|error| wrong(&error))?;
-        options.has_other_initial_voters |= line.verb == "edit";
         options.faults.extend(FaultKind::of(&line).map(|_| line.at_us()));
-        if let (Some(server), Some(incarnation)) = (line.server, line.incarnation) {
-            options.killed.insert((server_name(&server).map_err(|error| wrong(&error))?, incarnation));
+        if let Some(server) = line.server.filter(|_| line.incarnation.is_some() || line.verb == "edit") {
+            let server = server_name(&server).map_err(|error| wrong(&error))?;
+            options.killed.extend(line.incarnation.map(|incarnation| (server, incarnation)));
+            options.edited.extend((line.verb == "edit").then_some(server));
         }
     }
     Ok(options)
@@ -151,8 +152,17 @@ pub fn validation(report: Report) -> Validation {
         };
         Judged { name: property.name.into(), holds: property.holds, says }
     });
+    let defect = report.findings.iter().filter(|_| report.exit == exit::VIOLATED).find_map(|finding| {
+        let (verdict, exit) = match finding.kind {
+            Kind::Violated => return None,
+            Kind::Diverged => (Verdict::Violated, exit::DIVERGED),
+            Kind::Input => (Verdict::Error, exit::DATA),
+        };
+        Some(Reason::new("journals", verdict, exit, finding.message.as_str()))
+    });
     Validation {
         what: "replay",
+        defect,
         verdict: report.verdict,
         exit: report.exit,
         lines: std::iter::once(summary).chain(findings).collect(),

@@ -10,11 +10,11 @@ use std::hash::{DefaultHasher, Hasher};
 use std::iter::once;
 
 use raftlab_check::stream::{Event, Kind, LogEntry, Mark, Role, ServerState};
-use raftlab_check::verdict::Verdict;
+use raftlab_check::verdict::{Verdict, exit};
 use raftlab_judge::journals::{Commit, Events, Figures, ServerFigures};
 use raftlab_units::format::grouped;
 
-use super::{Judged, Validation};
+use super::{Judged, Reason, Validation};
 use crate::run::disk_log::DiskWrite;
 use crate::run::files::{EventLine, FaultLine};
 use crate::run::read::Run;
@@ -59,6 +59,8 @@ pub fn validation(run: &Run, logs: &Logs, keys: &BTreeSet<String>) -> Validation
     }
     let violated = properties.iter().find(|own| own.holds == Some(false));
     let verdict = if violated.is_some() { Verdict::Violated } else { Verdict::Verified };
+    let defect =
+        incomplete(run, &finals).map(|says| Reason::new("journals", Verdict::Error, exit::DATA, says));
     let summary = format!("{system} wrote {} entries and votes", grouped(writes as u64));
     Validation {
         what: WHAT,
@@ -67,9 +69,23 @@ pub fn validation(run: &Run, logs: &Logs, keys: &BTreeSet<String>) -> Validation
         lines: once(summary).chain(violated.map(|own| format!("{}: {}", own.name, own.says))).collect(),
         properties,
         events: events(run, logs, &figures),
-        writes: Some(writes::writes(run, logs, keys)),
+        writes: defect.is_none().then(|| writes::writes(run, logs, keys)),
+        defect,
         figures,
     }
+}
+
+/// Returns a server whose log is missing, or ends before the entries that the server had applied, if there is one.
+fn incomplete(run: &Run, finals: &BTreeMap<&String, Log<'_>>) -> Option<String> {
+    let answers = run.samples.iter().filter(|own| own.reachable);
+    let last: BTreeMap<_, _> = answers.map(|own| (&own.server, own.applied.unwrap_or(0))).collect();
+    last.into_iter().find_map(|(server, applied)| {
+        let file = format!("journals/{server}.jsonl");
+        let Some(log) = finals.get(server) else { return Some(format!("{file} is missing")) };
+        let end = log.entries.last().map_or(0, |((index, _), ..)| *index).max(log.snapshot.0);
+        (end < applied)
+            .then(|| format!("{file} ends at index {end}, but {server} had applied index {applied}"))
+    })
 }
 
 /// The log of a server at one moment, with its term, vote and commitIndex.

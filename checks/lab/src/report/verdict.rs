@@ -4,12 +4,13 @@
 //! fired, acknowledged operations, and a scenario whose expectations were met. A scenario can declare that it violates a
 //! property: then it must, and the run is "VIOLATED, as expected", with exit code 0.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use raftlab_check::verdict::{Verdict, exit};
 use raftlab_node::chaos::FaultCount;
 use raftlab_units::format::{grouped, seconds};
 
+use super::excuses;
 use super::findings::Findings;
 use super::followed::results;
 use super::{Judgements, Linearizability, Validation, observed};
@@ -52,7 +53,7 @@ pub struct LiveVerdict {
 }
 
 impl Reason {
-    fn new(what: &str, verdict: Verdict, exit: u8, says: impl Into<String>) -> Reason {
+    pub(super) fn new(what: &str, verdict: Verdict, exit: u8, says: impl Into<String>) -> Reason {
         Reason { what: what.into(), verdict, exit, says: says.into() }
     }
 
@@ -148,7 +149,8 @@ pub fn judge(run: &Run, findings: &Findings, judgements: &Judgements) -> LiveVer
     if run.has_clients() {
         reasons.push(acknowledged(findings, judgements.linearizability.as_ref()));
     }
-    reasons.push(processes(run));
+    reasons.extend(answers(run));
+    reasons.push(processes(run, findings));
     reasons.push(panics(run));
     let scenario = scenario(run, &reasons);
     if run.scenario.is_some() && scenario.as_ref().is_some_and(|own| own.verdict == Verdict::Incomplete) {
@@ -156,7 +158,9 @@ pub fn judge(run: &Run, findings: &Findings, judgements: &Judgements) -> LiveVer
         reasons.retain(|reason| reason.verdict != Verdict::Vacuous);
     }
     reasons.extend(scenario);
-    LiveVerdict::of(reasons, &run.expected_violations, |violations| {
+    // Without a fault, a violation is a bug, whatever the scenario says.
+    let expected = if excuses::has_faults(run, u64::MAX) { &run.expected_violations[..] } else { &[] };
+    LiveVerdict::of(reasons, expected, |violations| {
         if !violations.is_empty() {
             let faults = findings.fault_windows.iter().take(CAUSES_MAX).map(|own| format!("`{}`", own.text));
             let after = faults.reduce(|all, fault| format!("{all}, {fault}"));
@@ -241,6 +245,7 @@ fn replay(validation: Option<&Validation>) -> Vec<Reason> {
         cause => cause.unwrap_or(summary).to_string(),
     };
     let mut reasons = vec![Reason::new(validation.what, validation.verdict, validation.exit, says)];
+    reasons.extend(validation.defect.clone());
     // Properties that were never evaluated are listed with the journals, and count in the validation's own verdict.
     let judged = validation.properties.iter().filter_map(|own| Some((own, own.holds?)));
     reasons.extend(judged.map(|(own, holds)| {
@@ -363,10 +368,10 @@ fn is_ended_between(run: &Run, before: &Sample, after: &Sample) -> bool {
         .any(|fault| FaultKind::of(fault) == Some(FaultKind::Down) || fault.verb == "start")
 }
 
-/// Checks that no process ended by itself.
-fn processes(run: &Run) -> Reason {
+/// Checks that every process started, ran and stopped as it was told, unless a fault kept it from that.
+fn processes(run: &Run, findings: &Findings) -> Reason {
     let what = "processes";
-    if let Some(end) = run.faults.iter().find(|fault| fault.verb == "end") {
+    if let Some(end) = excuses::unexplained_failure(run, findings) {
         let says = format!("{}, at {}", end.text, time(run, end.at_us()));
         return Reason::new(what, Verdict::Error, exit::INTERNAL, says);
     }
@@ -381,7 +386,11 @@ fn processes(run: &Run) -> Reason {
     if run.samples.is_empty() {
         return unseen(what);
     }
-    Reason::holds(what, "no process ended by itself")
+    let has_ended = run.faults.iter().any(|line| line.verb == "end");
+    Reason::holds(
+        what,
+        if has_ended { "only injected faults ended processes" } else { "no process ended by itself" },
+    )
 }
 
 /// Checks that every injected fault fired.
@@ -423,16 +432,32 @@ fn acknowledged(findings: &Findings, linearizability: Option<&Linearizability>) 
     Reason::holds(what, format!("{} operations{writes}", grouped(done)))
 }
 
+/// Returns a result only if a write timed out before anything was done to the cluster. The history allows any outcome for
+/// such a write, but nothing explains it.
+fn answers(run: &Run) -> Option<Reason> {
+    let is_changed = |at_us| run.faults.first().is_some_and(|line| line.at_us() <= at_us);
+    let at_us =
+        run.first_timeout_us.filter(|at_us| !is_changed(*at_us) && !excuses::has_faults(run, *at_us))?;
+    let says = format!(
+        "a write timed out at {}, before any fault was injected: see the servers' logs",
+        time(run, at_us)
+    );
+    Some(Reason::new("answers", Verdict::Incomplete, exit::INCOMPLETE, says))
+}
+
 /// Returns the result of a check for which there is no data.
 fn unseen(what: &str) -> Reason {
     Reason::new(what, Verdict::Vacuous, exit::VACUOUS, "no server ever answered")
 }
 
 fn panics(run: &Run) -> Reason {
-    let logs: Vec<String> = run.servers().iter().map(|server| format!("{server}.log")).collect();
-    let are_logs = run.files.iter().any(|file| logs.contains(&file.name) && file.is_whole());
+    let has_log = |server: &str| {
+        run.files.iter().any(|file| file.is_whole() && file.name.strip_suffix(".log") == Some(server))
+    };
+    let reporters: BTreeSet<_> = run.events.iter().map(|line| line.event.server.as_str()).collect();
+    let are_logs = run.servers().iter().any(|server| has_log(server)) && reporters.into_iter().all(has_log);
     match &run.panics[..] {
-        [] if !are_logs => Reason::new("panics", Verdict::Vacuous, exit::VACUOUS, "no server logs found"),
+        [] if !are_logs => Reason::new("panics", Verdict::Vacuous, exit::VACUOUS, "server logs are missing"),
         [] => Reason::holds("panics", "none in the server logs"),
         [first, ..] => {
             let says = format!("{} in all; {first}", run.panics.len());

@@ -67,7 +67,7 @@ impl FaultKind {
     pub fn of(line: &FaultLine) -> Option<FaultKind> {
         match (&line.fault, line.verb.as_str()) {
             (Some(Fault::Kill(_) | Fault::Stop(_) | Fault::CutPower(_)), _)
-            | (None, "kill" | "crash" | "stop" | "end") => Some(FaultKind::Down),
+            | (None, "kill" | "crash" | "stop" | "end" | "no-stop") => Some(FaultKind::Down),
             (Some(Fault::Pause { .. }), _) => Some(FaultKind::Pause),
             (Some(Fault::Partition { .. } | Fault::Isolate(_)), _) => Some(FaultKind::Link),
             (Some(Fault::Link { fault, .. }), _) => {
@@ -80,7 +80,7 @@ impl FaultKind {
                 ((percent - 100.0).abs() > f64::EPSILON).then_some(FaultKind::Clock)
             }
             (Some(Fault::Jump { .. }), _) => Some(FaultKind::Clock),
-            (None, "start" | "heal" | "member" | "rot" | "edit") | (Some(_), _) => None,
+            (None, "start" | "no-start" | "heal" | "member" | "rot" | "edit") | (Some(_), _) => None,
             (None, _) => Some(FaultKind::Unknown),
         }
     }

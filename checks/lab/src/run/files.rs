@@ -148,8 +148,9 @@ pub struct FaultLine {
     /// Time of the change.
     #[serde(flatten)]
     pub moment: Moment,
-    /// Kind of change: `kill`, `crash` (a power cut), `start`, `stop`, `end` (a process ended by itself), `pause`,
-    /// `link`, `disk`, `stall`, `clock`, `rot`, `fail-write`, `edit`, `heal`, `member`, `deliver`, `drop`, `timeout`.
+    /// Kind of change: `kill`, `crash` (a power cut), `start`, `stop`, `pause`, `link`, `disk`, `stall`, `clock`, `rot`,
+    /// `fail-write`, `edit`, `heal`, `member`, `deliver`, `drop`, `timeout`. Or a failure of a server: `end` (its process
+    /// ended by itself), `no-start`, `no-stop` (it had to be killed, or exited with an error).
     pub verb: String,
     /// The affected server. `None` if there are several, as for a partition, or if the change affects all, as `heal`
     /// does.

@@ -57,6 +57,8 @@ pub struct Run {
     pub scenario: Option<ScenarioDocument>,
     /// Longest time without a successful operation of any client, in microseconds.
     pub longest_pause_us: Option<u64>,
+    /// Time at which a client first gave up on a write after its whole timeout, in microseconds.
+    pub first_timeout_us: Option<u64>,
     /// Results of measurements, if there were any.
     pub measured: Option<measured::Document>,
     /// Panics in the servers' logs, with file and line.
@@ -193,6 +195,12 @@ pub fn read(dir: &Path) -> Result<Run, Failure> {
         history.iter().filter(|own| own.is_done()).filter_map(|own| own.end_us).collect();
     done.sort_unstable();
     run.longest_pause_us = done.windows(2).map(|two| two[1] - two[0]).max();
+    // Clients stop retrying a little before their timeout.
+    let patience_us = raftlab_units::micros(load::REQUEST_TIMEOUT) * 9 / 10;
+    let timeouts = history
+        .iter()
+        .filter_map(|own| own.gave_up_us.filter(|at| at.saturating_sub(own.start_us) >= patience_us));
+    run.first_timeout_us = timeouts.min();
     run.transcript = fs::read_to_string(dir.join("transcript.txt")).unwrap_or_default();
     if dir.join(measured::FILE).exists() {
         run.measured = whole(dir, measured::FILE, false, &mut run.files);
@@ -237,13 +245,14 @@ impl Run {
         names
     }
 
-    /// Returns false only if the run follows a scenario that sends no client requests.
+    /// Returns false only if the run follows a scenario that sends no client requests, and no person sent any.
     pub fn has_clients(&self) -> bool {
         let script = self.document.as_ref().and_then(|document| document.script.as_deref());
-        script.is_none_or(|script| {
-            let verbs = script.lines().filter_map(|line| line.split(' ').next());
-            verbs.into_iter().any(|verb| ["put", "get", "load", "measure"].contains(&verb))
-        })
+        self.operations.1 > 0
+            || script.is_none_or(|script| {
+                let verbs = script.lines().filter_map(|line| line.split(' ').next());
+                verbs.into_iter().any(|verb| ["put", "get", "load", "measure"].contains(&verb))
+            })
     }
 
     /// Converts a moment to seconds since the start of the run.

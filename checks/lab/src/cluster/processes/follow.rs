@@ -12,7 +12,7 @@ use raftlab_node::api::EventDocument;
 use super::Processes;
 use super::incarnation::{self, Incarnation};
 use super::system::System;
-use crate::cluster::backend::Backend;
+use crate::cluster::backend::{Backend, join_all};
 use crate::cluster::recording::{SAMPLES_EVERY_US, SCRAPES, Samples};
 
 /// Interval at which logs are read.
@@ -53,24 +53,25 @@ pub async fn read_log<S: System>(
 /// Waits until a process ends. If the supervisor did not end it, records that as a crash. The process is not restarted.
 pub async fn report_end<S: System>(processes: Arc<Processes<S>>, name: NodeId, process: Arc<Incarnation>) {
     let Some(status) = process.ended().await else { return };
-    if processes.outside.take_failed_write(name) && !process.is_asked_to_end() {
-        let (run, text) =
-            (&processes.run, format!("{name} stops after a failed write: {}", processes.last_words(name)));
-        run.add_crash(run.now(), ("crash", None), name, &text, Some(process.number()));
-    } else if !process.is_asked_to_end() && S::ADDS_BEFORE_START && status.success() {
-        // An etcd server exits successfully by itself when it is removed from the cluster.
-        processes.run.add_fault(
-            processes.run.now(),
-            "stop",
-            Some(name),
-            &format!("{name} stops: it was removed"),
-        );
-    } else if !process.is_asked_to_end() {
-        let how = incarnation::describe(status);
-        let text = format!("{name} ended by itself, {how}: {}", processes.last_words(name));
-        let run = &processes.run;
-        run.add_crash(run.now(), ("end", None), name, &text, Some(process.number()));
+    if process.is_asked_to_end() {
+        return;
     }
+    let (run, moment) = (&processes.run, processes.run.now());
+    // An etcd server exits successfully by itself when it is removed from the cluster.
+    if S::ADDS_BEFORE_START && status.success() && is_removed(&processes, name).await {
+        return run.add_fault(moment, "stop", Some(name), &format!("{name} stops: it was removed"));
+    }
+    let how = incarnation::describe(status);
+    let text = format!("{name} ended by itself, {how}: {}", processes.last_words(name));
+    run.add_crash(moment, ("end", None), name, &text, Some(process.number()));
+}
+
+/// Returns whether the run has removed a server, or another server no longer lists it as a member.
+async fn is_removed<S: System>(processes: &Arc<Processes<S>>, name: NodeId) -> bool {
+    let statuses = join_all(processes.run.servers().into_iter().map(|server| processes.status(server))).await;
+    let mut lists = statuses.into_iter().flatten().map(|status| status.members.members);
+    processes.run.server(name).is_err()
+        || lists.any(|members| members.iter().all(|own| own.server != name.to_string()))
 }
 
 async fn until_the_end<S: System>(processes: Arc<Processes<S>>, work: impl Future<Output = ()>) {

@@ -4,7 +4,6 @@ mod disk;
 mod proxy;
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
@@ -38,8 +37,6 @@ struct Injector {
     heard: Mutex<BTreeMap<NodeId, Instant>>,
     disk: Mutex<DiskFault>,
     tracer: tokio::sync::Mutex<Option<Tracer>>,
-    /// True if a write of the current process has failed.
-    has_failed_write: AtomicBool,
 }
 
 impl Outside {
@@ -51,7 +48,6 @@ impl Outside {
                 heard: Mutex::default(),
                 disk: Mutex::default(),
                 tracer: tokio::sync::Mutex::default(),
-                has_failed_write: AtomicBool::default(),
             })
         };
         Arc::clone(lock(&self.0).entry(server).or_insert_with(new))
@@ -65,11 +61,6 @@ impl Outside {
     /// Forgets the fault of a server's disk, so that it is not injected again.
     pub fn heal_disk(&self, server: NodeId) {
         *lock(&self.of(server).disk) = DiskFault::default();
-    }
-
-    /// Returns whether a write of a server has failed since the last call.
-    pub fn take_failed_write(&self, server: NodeId) -> bool {
-        self.of(server).has_failed_write.swap(false, Ordering::Relaxed)
     }
 
     /// Returns whether the disk of a server is slow or stalled.

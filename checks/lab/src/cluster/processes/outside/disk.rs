@@ -4,7 +4,6 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use raftlab_check::failure::Failure;
@@ -88,7 +87,7 @@ pub async fn fail<S: System>(processes: &Processes<S>, server: NodeId) -> Result
     let failed = traced.lines(&["(INJECTED)"]);
     let fails = format!("inject=fdatasync:error=EIO:delay_exit={}", micros(STALLS_FOR));
     let strace = traced.attach(&["-e", "trace=fdatasync", "-e", &fails]).await?;
-    let (run, injector) = (Arc::clone(&processes.run), processes.outside.of(server));
+    let run = Arc::clone(&processes.run);
     run.fault_counts().expect(&format!("fail-write {server}"), vec![server], DISK_FAIL);
     let (stops, stopped) = watch::channel(false);
     let work = tokio::spawn(async move {
@@ -98,7 +97,6 @@ pub async fn fail<S: System>(processes: &Processes<S>, server: NodeId) -> Result
         }
         if has_failed() {
             run.fault_counts().count(server, DISK_FAIL);
-            injector.has_failed_write.store(true, Ordering::Relaxed);
         }
         strace.stop(|_| true).await;
     });

@@ -67,6 +67,8 @@ use self::run::{Run, Stop};
 pub struct Options {
     /// Server processes that were killed: their journals have no end record.
     pub killed: BTreeSet<IncarnationId>,
+    /// Number of processes that each server is known to have had. Each must have a journal.
+    pub starts: BTreeMap<NodeId, u64>,
     /// Servers that were deliberately started with other initial voters. For them, this is not an error: the run shows
     /// its consequences.
     pub edited: BTreeSet<NodeId>,

@@ -4,6 +4,7 @@
 mod brute;
 mod files;
 mod generate;
+mod logged;
 mod long;
 mod random;
 mod stories;

@@ -165,6 +165,17 @@ impl Cluster {
         View(running.into_iter().zip(statuses).collect())
     }
 
+    /// Returns the status of all running servers. Those that have not answered in time count as silent.
+    pub async fn look_within(&self, timeout: Duration) -> View {
+        let status = |server: &NodeId| -> backend::Pending<'_, _> {
+            let status = tokio::time::timeout(timeout, self.backend.status(*server));
+            Box::pin(async { status.await.ok().flatten() })
+        };
+        let running = self.running();
+        let statuses = join_all(running.iter().map(status)).await;
+        View(running.into_iter().zip(statuses).collect())
+    }
+
     /// Waits for a leader.
     ///
     /// # Errors

@@ -185,9 +185,9 @@ pub enum Expected {
     AllCaughtUp,
     /// The leader's committed configuration has this many voters.
     Voters(u64),
-    /// At least one client request succeeds after the waiting began.
+    /// A request that was sent after the last fault or repair succeeds after the waiting began.
     RequestSucceeds,
-    /// The process of this server is not running.
+    /// The process of this server has ended.
     Down(NodeId),
     /// A client's request has this outcome.
     Outcome {
@@ -211,7 +211,7 @@ pub enum Expected {
     Installed(NodeId),
     /// The same server stays leader in the same term until the timeout, and no server is in a higher term.
     SameLeader,
-    /// The leader changes at least this many times.
+    /// Another server becomes leader at least this many times.
     LeaderChanges(u64),
     /// Two servers are leaders at the same time, and each hears a majority of the voters that it knows.
     TwoLeaders,

@@ -20,6 +20,7 @@ mod share;
 mod shown;
 mod simulated;
 mod validate;
+mod verdicts;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

@@ -190,7 +190,7 @@ pub struct Counters {
     pub reads_refused: u64,
     /// Snapshots taken by this server.
     pub snapshots_taken: u64,
-    /// Snapshots installed: those received from a leader, and the one on disk at the start, if any.
+    /// Snapshots that were received from a leader, and installed.
     pub snapshots_installed: u64,
     /// Received snapshot chunks that this server did not use.
     pub chunks_ignored: u64,
@@ -242,6 +242,8 @@ impl Node {
         };
         let mut output = Output::default();
         node.handle(now, step_output, &mut output)?;
+        // The snapshot on its own disk was loaded, not installed.
+        node.counters.snapshots_installed = 0;
         Ok((node, output))
     }
 

@@ -92,6 +92,14 @@ impl Run {
     /// Fails if a journal is missing or incomplete.
     pub fn open(dir: &Path, options: &Options) -> Result<Run, InputError> {
         let (found, steps) = read::find(dir, &options.killed)?;
+        for (id, starts) in &options.starts {
+            if found.get(id).map_or(0, |incarnations| incarnations.len() as u64) < *starts {
+                return Err(InputError::Missing(
+                    journal::name(*id, *starts),
+                    "the run started this incarnation",
+                ));
+            }
+        }
         let incarnations = found.values().map(|incarnations| incarnations.len() as u64).sum();
         let totals = Totals { servers: found.len() as u64, incarnations, ..Totals::default() };
         let journals =

@@ -43,6 +43,7 @@ pub struct Workload {
     listener: Mutex<Option<UnboundedSender<Second>>>,
     clients: AtomicU64,
     done: AtomicU64,
+    last_done_start_us: AtomicU64,
     seed: u64,
     /// Requests that a scenario sent one by one.
     requests: Mutex<Requests>,
@@ -87,6 +88,7 @@ impl Workload {
             listener: Mutex::default(),
             clients: AtomicU64::new(0),
             done: AtomicU64::new(0),
+            last_done_start_us: AtomicU64::new(0),
             seed,
             requests: Mutex::default(),
         })
@@ -95,6 +97,11 @@ impl Workload {
     /// Returns the number of operations that have succeeded.
     pub fn done(&self) -> u64 {
         self.done.load(Ordering::Relaxed)
+    }
+
+    /// Returns the latest start of an operation that has succeeded, in microseconds.
+    pub fn last_done_start_us(&self) -> u64 {
+        self.last_done_start_us.load(Ordering::Relaxed)
     }
 
     /// Returns the seed of the clients.
@@ -114,7 +121,10 @@ impl Workload {
 
     /// Records an operation that has ended.
     pub fn record(&self, operation: &Operation) {
-        self.done.fetch_add(u64::from(operation.is_done()), Ordering::Relaxed);
+        if operation.is_done() {
+            self.last_done_start_us.fetch_max(operation.start_us, Ordering::Relaxed);
+            self.done.fetch_add(1, Ordering::Relaxed);
+        }
         self.history.record(operation);
     }
 
@@ -165,7 +175,9 @@ impl Workload {
             Request::Change(_) => None,
         };
         let mut requests = lock(&self.requests);
+        // The name now stands for this request, even if an earlier one with the same name ends later.
         requests.outcomes.remove(name);
+        requests.in_progress.values_mut().filter(|own| own.name == name).for_each(|own| own.name.clear());
         requests.sent += 1;
         let number = requests.sent;
         requests.in_progress.insert(number, InProgress { name: name.into(), start_us, operation });

@@ -37,7 +37,23 @@ impl View {
         self.statuses().filter(|status| status.role == "leader" && hears_majority(status, moments)).count()
     }
 
-    fn highest(&self) -> Option<&StatusDocument> {
+    /// Returns whether a running server has a majority behind it, or may have one because some servers do not answer.
+    pub fn may_have_leader(&self) -> bool {
+        self.0.iter().any(|(name, own)| {
+            // A silent server may be the leader. The others know the voters, too.
+            let Some(known) = own.as_ref().or(self.statuses().next()) else { return true };
+            let may_follow = |status: &StatusDocument| {
+                status.leader == Some(name.to_string())
+                    && own.as_ref().is_none_or(|own| own.term == status.term)
+            };
+            let voters = self.0.iter().filter(|(voter, _)| is_voter(known, &voter.to_string()));
+            let behind = voters.filter(|(_, status)| status.as_ref().is_none_or(may_follow)).count();
+            own.as_ref().is_none_or(|own| own.role == "leader") && behind >= known.members.quorum
+        })
+    }
+
+    /// Returns the status of the server with the highest term among those that call themselves leaders.
+    pub fn highest(&self) -> Option<&StatusDocument> {
         self.statuses().filter(|status| status.role == "leader").max_by_key(|status| status.term)
     }
 

@@ -32,8 +32,13 @@ pub struct Ended {
 
 impl Ended {
     /// Creates the result of a run that failed before it was judged.
-    pub fn failed(Failure { exit, message }: Failure, dir: &Path) -> Ended {
-        Ended { exit, verdict: Verdict::Error, says: message, report: dir.to_path_buf() }
+    pub fn failed(failure: &Failure, dir: &Path) -> Ended {
+        Ended {
+            exit: failure.exit,
+            verdict: Verdict::Error,
+            says: failure.message.clone(),
+            report: dir.to_path_buf(),
+        }
     }
 
     /// Returns the verdict, its explanation and the exit code in one line.

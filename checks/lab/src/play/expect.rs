@@ -14,8 +14,8 @@ use crate::run::files::Outcome;
 use crate::scenario::{Expect, Expected, ExpectedOutcome};
 use raftlab_judge::history;
 
-/// Time within which a leader must have heard from a majority of its voters to count in `two leaders at once`.
-const HEARD_WITHIN: Duration = Duration::from_millis(500);
+/// Time that servers have to answer, even if the deadline is near.
+const ANSWERS_WITHIN: Duration = Duration::from_millis(100);
 
 /// The state of the cluster when the waiting began, and what was seen since.
 struct Before {
@@ -28,14 +28,36 @@ struct Before {
     done: u64,
     /// Leader and its term.
     leads: Option<(String, u64)>,
-    /// Terms and names of all leaders seen since.
-    leaderships: BTreeSet<(u64, String)>,
+    /// Name and term of the latest leader that was seen.
+    latest: Option<(String, u64)>,
+    /// Number of times that another server became the latest leader.
+    changes: u64,
+    /// Term and number of voters of the leader, and its last index when it was first seen with them.
+    appended: Option<((u64, u64), u64)>,
+    /// Time since which two servers have called themselves leaders.
+    rivals_since: Option<Moment>,
 }
 
 impl Before {
-    fn see(&mut self, view: &View) {
-        let leads = view.statuses().filter(|status| status.role == "leader");
-        self.leaderships.extend(leads.map(|status| (status.term, status.server.clone())));
+    fn see(&mut self, view: &View, now: Moment) {
+        let is_newer =
+            |leader: &&StatusDocument| self.latest.as_ref().is_none_or(|(_, term)| leader.term > *term);
+        if let Some(leader) = view.highest().filter(is_newer) {
+            let previous = self.latest.replace((leader.server.clone(), leader.term));
+            self.changes += u64::from(previous.is_some_and(|(server, _)| server != leader.server));
+        }
+        if let Some(leader) = view.of_leader() {
+            let state = (leader.term, voters_of(leader));
+            self.appended = self.appended.filter(|(seen, _)| *seen == state).or(Some((state, leader.last)));
+        }
+        let are_rivals = view.statuses().filter(|status| status.role == "leader").count() > 1;
+        self.rivals_since = are_rivals.then(|| self.rivals_since.unwrap_or(now));
+    }
+
+    /// Returns an index that covers the leader's configuration, and everything that was committed when the waiting began.
+    /// commitIndex alone does not: a server forgets it when it restarts.
+    fn index(&self) -> u64 {
+        self.appended.map_or(0, |(_, last)| last).max(self.commit)
     }
 }
 
@@ -51,12 +73,15 @@ pub async fn await_outcome(cluster: &Cluster, expect: &Expect) -> Outcome {
         commit,
         done: cluster.run.workload.done(),
         leads,
-        leaderships: BTreeSet::new(),
+        latest: None,
+        changes: 0,
+        appended: None,
+        rivals_since: None,
     };
     // A change of leader leaves a higher term behind, so `same leader` can poll less often.
     let interval = if expect.what == Expected::SameLeader { 10 * LOOKS_EVERY } else { LOOKS_EVERY };
     loop {
-        before.see(&view);
+        before.see(&view, cluster.run.now());
         let holds = is_true(cluster, &view, &expect.what, &before).await;
         let waited = began.until(cluster.run.now());
         let is_over = waited >= expect.within;
@@ -73,7 +98,7 @@ pub async fn await_outcome(cluster: &Cluster, expect: &Expect) -> Outcome {
         // If polling the servers times out early, no leader is seen, and `same leader` would wrongly fail.
         let waited =
             if expect.what == Expected::SameLeader { Duration::ZERO } else { began.until(cluster.run.now()) };
-        view = look(cluster, expect.within.saturating_sub(waited)).await;
+        view = cluster.look_within(expect.within.saturating_sub(waited).max(ANSWERS_WITHIN)).await;
     }
 }
 
@@ -94,36 +119,37 @@ async fn explain(cluster: &Cluster, expect: &Expect, before: &mut Before) -> Opt
     Some(format!("`{}` took {ms} ms: {why}", expect.what))
 }
 
-/// Polls the status of all servers for a limited time. Servers that have not answered by then count as silent.
-async fn look(cluster: &Cluster, at_most: Duration) -> View {
-    // Give the servers time to answer, even if the deadline is near.
-    let at_most = at_most.max(Duration::from_millis(100));
-    let unseen = || View(cluster.running().into_iter().map(|server| (server, None)).collect());
-    tokio::time::timeout(at_most, cluster.look()).await.unwrap_or_else(|_| unseen())
-}
-
 async fn is_true(cluster: &Cluster, view: &View, what: &Expected, before: &Before) -> bool {
     // A leader that was cut off does not count: it must have heard its voters since the waiting began.
     let leader = view.leader_heard_within(before.began.until(before.looked));
     match what {
         Expected::Leader(None) => leader.is_some(),
         Expected::Leader(Some(server)) => leader.is_some_and(|leader| leader.server == server.to_string()),
-        Expected::NoLeader => view.leader().is_none(),
-        Expected::AllCaughtUp => leader.is_some_and(|leader| are_caught_up(view, leader, before.commit)),
-        Expected::Voters(voters) => leader.is_some_and(|leader| voters_of(leader) == *voters),
-        Expected::RequestSucceeds => cluster.run.workload.done() > before.done,
-        Expected::Down(server) => !cluster.running().contains(server),
+        Expected::NoLeader => !view.may_have_leader(),
+        Expected::AllCaughtUp => leader.is_some_and(|leader| are_caught_up(view, leader, before.index())),
+        Expected::Voters(voters) => {
+            leader.is_some_and(|leader| voters_of(leader) == *voters && leader.commit >= before.index())
+        }
+        Expected::RequestSucceeds => {
+            // A response that was already on its way says nothing about the cluster after the fault.
+            let workload = &cluster.run.workload;
+            workload.done() > before.done
+                && Some(workload.last_done_start_us()) >= cluster.run.last_change_us()
+        }
+        Expected::Down(server) => {
+            cluster.backend.incarnation(*server) > Some(0) && !cluster.backend.is_up(*server)
+        }
         Expected::Outcome { name, outcome } => {
             has_outcome(cluster.run.workload.outcome(name).as_ref(), outcome)
         }
         Expected::Value { key, value, at } => {
             let servers = at.map_or_else(|| cluster.running(), |at| BTreeSet::from([at]));
-            for server in servers {
-                if cluster.backend.read(server, key).await.as_ref() != Some(value) {
+            for server in &servers {
+                if cluster.backend.read(*server, key).await.as_ref() != Some(value) {
                     return false;
                 }
             }
-            true
+            !servers.is_empty()
         }
         Expected::Truncated(server) => cluster.backend.has_reported(*server, "truncated").await,
         Expected::Installed(server) => cluster.backend.has_reported(*server, "restored").await,
@@ -132,8 +158,13 @@ async fn is_true(cluster: &Cluster, view: &View, what: &Expected, before: &Befor
             let now = view.of_leader().map(|leader| (leader.server.clone(), leader.term));
             before.leads.as_ref().is_some_and(is_higher) && now == before.leads
         }
-        Expected::LeaderChanges(changes) => before.leaderships.len() as u64 > *changes,
-        Expected::TwoLeaders => view.leaders_heard_within(HEARD_WITHIN) >= 2,
+        Expected::LeaderChanges(changes) => before.changes >= *changes,
+        Expected::TwoLeaders => {
+            // A deposed leader, too, heard its majority a moment ago.
+            before
+                .rivals_since
+                .is_some_and(|since| view.leaders_heard_within(since.until(before.looked)) >= 2)
+        }
     }
 }
 

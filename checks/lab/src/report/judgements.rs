@@ -80,8 +80,8 @@ fn declared(dir: &Path) -> Result<Option<Vec<FaultCount>>, Failure> {
         .map_err(|error| Failure::data(format!("{}: {error}", path.display())))
 }
 
-/// Returns what the replay must know besides the journals: the faults, which incarnations were killed or crashed, and
-/// whether a server was started with other initial voters.
+/// Returns what the replay must know besides the journals: the faults, which incarnations were started or killed, and
+/// which servers were started with other initial voters.
 ///
 /// # Errors
 ///
@@ -106,16 +106,29 @@ pub fn options(dir: &Path) -> Result<Options, Failure> {
         // Journals of running servers have no end marker yet, so treat these servers as killed.
         options.killed = last_incarnations(&journals(dir));
     }
+    let mut started = BTreeSet::new();
     for (at, line) in (1..).zip(text.lines()) {
         let wrong =
             |error: &dyn std::fmt::Display| Failure::data(format!("{}:{at}: {error}", path.display()));
         let line: FaultLine = serde_json::from_str(line).map_err(|error| wrong(&error))?;
         options.faults.extend(FaultKind::of(&line).map(|_| line.at_us()));
-        if let Some(server) = line.server.filter(|_| line.incarnation.is_some() || line.verb == "edit") {
-            let server = server_name(&server).map_err(|error| wrong(&error))?;
-            options.killed.extend(line.incarnation.map(|incarnation| (server, incarnation)));
-            options.edited.extend((line.verb == "edit").then_some(server));
+        let Some(server) = &line.server else { continue };
+        let server = server_name(server).map_err(|error| wrong(&error))?;
+        options.killed.extend(line.incarnation.map(|incarnation| (server, incarnation)));
+        match (line.verb.as_str(), line.incarnation) {
+            ("edit", _) => _ = options.edited.insert(server),
+            ("start", _) => _ = started.insert(server),
+            // The process may have ended before it opened a journal.
+            ("end" | "no-start", _) => _ = started.remove(&server),
+            ("stop", _) | (_, Some(_)) => {
+                started.remove(&server);
+                *options.starts.entry(server).or_default() += 1;
+            }
+            _ => {}
         }
+    }
+    for server in started.into_iter().filter(|_| !is_running) {
+        *options.starts.entry(server).or_default() += 1;
     }
     Ok(options)
 }

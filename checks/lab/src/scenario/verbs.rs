@@ -177,18 +177,18 @@ pub const VERBS: &[Verb] = &[
 const CONDITIONS: &[(&str, &str)] = &[
     ("leader [n1]", "a majority follows a leader; if a server is named, that one"),
     ("no leader", "no leader has a majority behind it"),
-    ("2 leader changes", "the leader changes twice"),
+    ("2 leader changes", "another server becomes leader, twice"),
     ("two leaders at once", "two leaders each hear from a majority of the voters that they know"),
     ("same leader for 4s", "the leader and its term stay the same all the time"),
     ("all caught up", "all running servers follow one leader, and have applied everything committed"),
-    ("a request succeeds", "any client gets a response to a request"),
+    ("a request succeeds", "a request that was sent after the last fault succeeds"),
     ("NAME done|failed|unknown", "the request with this name has this outcome"),
     ("NAME reads VALUE", "the read with this name returns this value"),
     ("KEY = VALUE [on n1]", "all running servers, or this one, have applied this value"),
     ("5 voters", "the committed configuration has this many voters"),
     ("n1 down", "the process has ended"),
-    ("n1 truncated", "the server has removed uncommitted entries that conflict with the leader's log"),
-    ("n1 installed a snapshot", "the server has installed a snapshot from the leader"),
+    ("n1 truncated", "since its start, the server has removed entries that conflict with a leader's"),
+    ("n1 installed a snapshot", "since its start, the server has installed a snapshot from a leader"),
 ];
 
 impl Verb {

@@ -103,7 +103,7 @@ fn all(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Failure
         let common = Common { out: None, quiet: true, ..common.clone() };
         let title = library::find(name).map_or(String::new(), |scenario| scenario.title().to_string());
         let ended =
-            run_silently(name, &args, &common).unwrap_or_else(|failure| Ended::failed(failure, &parent));
+            run_silently(name, &args, &common).unwrap_or_else(|failure| Ended::failed(&failure, &parent));
         let place = library::SCENARIOS.iter().position(|(known, _)| *known == name);
         lock(&parts)
             .insert(place, Part::of_run(name, &format!("`{name}` {title}"), ended.verdict, &ended.says));

@@ -170,7 +170,7 @@ async fn supervise(plan: Plan, to: Where, listener: Option<UnixListener>) -> Res
         Err(failure) => Err(failure),
     };
     if let Some(serving) = serving {
-        let told = result.clone().unwrap_or_else(|failure| Ended::failed(failure, cluster.run.dir()));
+        let told = result.as_ref().map_or_else(|failure| Ended::failed(failure, &plan.dir), Clone::clone);
         ends.send_replace(Some(told));
         // Give waiting commands, such as `lab down`, time to read the result before exiting.
         let _ = tokio::time::timeout(READS_WITHIN, serving).await;

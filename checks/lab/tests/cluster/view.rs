@@ -39,6 +39,19 @@ fn a_leader_needs_a_majority_of_followers() {
 }
 
 #[test]
+fn servers_that_do_not_answer_may_have_a_leader() {
+    let silent = |terms, servers: &[u64]| {
+        let mut view = view(terms, [9, 9]);
+        view.0.extend(servers.iter().map(|server| (NodeId(*server), None)));
+        view.may_have_leader()
+    };
+    for servers in [&[1][..], &[2, 3], &[1, 2, 3]] {
+        assert!(silent([3, 3, 3], servers), "{servers:?}");
+    }
+    assert!(!silent([3, 4, 4], &[]) && !silent([3, 4, 4], &[1]));
+}
+
+#[test]
 fn an_isolated_leader_is_noticed_before_its_followers_time_out() {
     let heard = |heard_ms_ago| {
         view([3, 3, 3], heard_ms_ago).leader_heard_within(Duration::from_millis(100)).is_some()

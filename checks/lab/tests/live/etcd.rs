@@ -13,7 +13,7 @@ use super::support::{
 };
 
 /// Returns whether etcd and strace are installed. If not, says so, although the test passes.
-fn can_run() -> bool {
+pub fn can_run() -> bool {
     let missing = ["etcd", "strace"].into_iter().find(|program| {
         let version =
             Command::new(program).arg("--version").stdout(Stdio::null()).stderr(Stdio::null()).status();

@@ -2,7 +2,9 @@
 
 mod etcd;
 mod hashicorp;
+mod other_clients;
 mod support;
+mod verdicts;
 
 use std::fs;
 use std::net::TcpListener;

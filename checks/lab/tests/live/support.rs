@@ -92,10 +92,15 @@ pub fn check_truncated(home: &Path, on: &str) {
 impl Lab {
     /// Starts three servers, and waits until the cluster is up.
     pub fn up(name: &str) -> Lab {
+        Lab::up_with(name, &FAST)
+    }
+
+    /// Starts three servers with further arguments of `lab up`, and waits until the cluster is up.
+    pub fn up_with(name: &str, more: &[&str]) -> Lab {
         let home = fresh_dir(name);
         let dir = home.join("run");
         let path = dir.to_str().expect("a path in UTF-8");
-        let args = [&["up", "--nodes", "3", "--seed", "7", "--dir", path], &FAST[..]].concat();
+        let args = [&["up", "--nodes", "3", "--seed", "7", "--dir", path], more].concat();
         let mut child = lab(&home, &args).stdout(Stdio::piped()).spawn().expect("lab up starts");
         let out = BufReader::new(child.stdout.take().expect("its stdout"));
         let mut lab = Lab { child, dir, out };
@@ -151,6 +156,18 @@ impl Drop for Lab {
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
+}
+
+/// Parses a JSON file. Returns `null` if there is none yet.
+pub fn json(path: &Path) -> Value {
+    serde_json::from_slice(&fs::read(path).unwrap_or_default()).unwrap_or_default()
+}
+
+/// Returns the verdict of one check in the report of a run.
+pub fn verdict_of(run: &Path, check: &str) -> Value {
+    let report = json(&run.join("report.json"));
+    let mut checks = report["expectations"].as_array().expect("the checks").iter();
+    checks.find(|own| own["text"] == check).map_or(Value::Null, |own| own["verdict"].clone())
 }
 
 /// Parses a JSON Lines file.

@@ -44,11 +44,10 @@ fn a_missing_file_is_an_error() {
 fn missing_files_without_influence_on_the_verdict_are_only_reported() {
     let dir = short().write("missing-metrics");
     fs::remove_file(dir.join("metrics.prom")).expect("the file exists");
-    fs::remove_file(dir.join("n2.log")).expect("the file exists");
     let verdict = report(&dir);
     assert_eq!(verdict.verdict, Verdict::Verified, "{}", verdict.says);
     let page = read(&dir, "index.html");
-    assert!(page.contains("metrics.prom: missing") && page.contains("n2.log: missing"));
+    assert!(page.contains("metrics.prom: missing"));
 }
 
 #[test]

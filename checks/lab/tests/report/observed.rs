@@ -1,7 +1,9 @@
 //! Reports of runs on other systems, which come from the logs on their disks and a few samples.
 
 use std::fs;
+use std::path::PathBuf;
 
+use raftlab_check::verdict::Verdict;
 use raftlab_lab::report::{judgements, write};
 use serde_json::{Value, json};
 
@@ -15,8 +17,8 @@ fn state(term: u64, commit: u64) -> Value {
     json!({"state": {"term": term, "vote": null, "commit": commit}})
 }
 
-/// Returns the evidence of a run in which n1 and n2 wrote this. Only one sample shows n2 as the leader.
-fn evidence(name: &str, writes: [&[Value]; 2]) -> String {
+/// Returns the directory of a run in which n1 and n2 wrote this. Only one sample shows n2 as the leader.
+fn run(name: &str, writes: [&[Value]; 2]) -> PathBuf {
     let mut scene = Scene::new(&["n1", "n2"], 3);
     scene.elect(1000, "n2", 2, &["n1"]);
     scene.event(1500, "n1", 2, "truncated", "entries from index 2 truncated: conflict");
@@ -24,7 +26,7 @@ fn evidence(name: &str, writes: [&[Value]; 2]) -> String {
     let sample = |ms: u64, server: &str, role: &str, number: u64| {
         json!({
             "at_us": us(ms), "server": server, "reachable": true, "role": role, "term": number, "commit": number,
-            "last": number, "voters": ["n1", "n2"], "peers": [{"server": "n1", "lag": 0, "missing": 0, "restarts": 0}],
+            "last": number, "applied": number, "voters": ["n1", "n2"], "peers": [{"server": "n1", "lag": 0, "missing": 0, "restarts": 0}],
         })
     };
     let samples =
@@ -33,6 +35,11 @@ fn evidence(name: &str, writes: [&[Value]; 2]) -> String {
     for (server, writes) in ["n1", "n2"].into_iter().zip(writes) {
         fs::write(dir.join(format!("journals/{server}.jsonl")), lines(writes)).unwrap();
     }
+    dir
+}
+
+fn evidence(name: &str, writes: [&[Value]; 2]) -> String {
+    let dir = run(name, writes);
     write(&dir, &judgements::judge(&dir).unwrap()).unwrap();
     fs::read_to_string(dir.join("evidence.txt")).unwrap()
 }
@@ -52,6 +59,26 @@ fn the_log_before_a_truncation_has_the_deleted_entry() {
     let text = evidence("before-and-after", [&old, &new]);
     let has = |row: &str, log: &str| text.lines().any(|line| line.contains(row) && line.contains(log));
     assert!(has("n1 before", "2@1 lost") && has("n1 after", "2@2 new; commitIndex 2"), "{text}");
+}
+
+#[test]
+fn a_log_that_is_missing_or_cut_short_is_an_error() {
+    let log = [entry(1, 1, "a"), entry(2, 2, "new"), state(2, 2)];
+    let verdict = |dir: &PathBuf| {
+        let verdict = write(dir, &judgements::judge(dir).unwrap()).unwrap();
+        verdict.reasons.iter().find(|own| own.what == "journals").map(|own| own.verdict)
+    };
+    let whole = run("whole-logs", [&log, &log]);
+    assert_eq!(verdict(&whole), None);
+    assert_eq!(verdict(&run("short-log", [&log, &log[..1]])), Some(Verdict::Error));
+    fs::remove_file(whole.join("journals/n1.jsonl")).unwrap();
+    assert_eq!(verdict(&whole), Some(Verdict::Error));
+}
+
+#[test]
+fn logs_that_violate_a_property_are_not_verified() {
+    let dir = run("differing-logs", [&[entry(1, 1, "a")], &[entry(1, 1, "other"), entry(2, 2, "b")]]);
+    assert_eq!(judgements::judge(&dir).unwrap().validation.unwrap().verdict, Verdict::Violated);
 }
 
 #[test]

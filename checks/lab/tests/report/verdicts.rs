@@ -5,8 +5,10 @@ use std::io::Write as _;
 use std::path::Path;
 
 use raftlab_check::verdict::Verdict;
+use raftlab_core::NodeId;
 use raftlab_lab::report::{self, Judgements, LiveVerdict};
-use raftlab_node::chaos::FaultCount;
+use raftlab_lab::scenario::{Fault, Target};
+use raftlab_node::chaos::{DiskFault, FaultCount};
 
 use super::runs::short;
 use super::scene::{Scene, lines, us};
@@ -187,6 +189,50 @@ fn a_crash_is_an_error() {
     let verdict = report(&scene.write("ends"));
     assert_verdict(&verdict, Verdict::Error, 70, "processes");
     assert!(verdict.says.contains("exit 74: no space left on device, at 6.50 s"), "{}", verdict.says);
+}
+
+#[test]
+fn only_an_injected_fault_excuses_the_failure_of_a_server() {
+    let slow = Fault::Disk {
+        server: Target::Server(NodeId(3)),
+        fault: DiskFault { stall: true, ..DiskFault::default() },
+    };
+    // Lines at 6.1 s, 6.2 s and so on, and whether the last one is excused.
+    let cases: [(&[(&str, &str)], bool); 14] = [
+        (&[("fail-write", "n3"), ("end", "n3")], true),
+        (&[("fail-write", "n2"), ("end", "n3")], false),
+        (&[("fail-write", "n3"), ("heal", ""), ("end", "n3")], false),
+        (&[("fail-write", "n3"), ("start", "n3"), ("end", "n3")], false),
+        (&[("fail-write", "n3"), ("end", "n3"), ("end", "n3")], false),
+        (&[("stop", "n3"), ("no-start", "n3")], false),
+        (&[("stop", "n3"), ("rot", "n3"), ("no-start", "n3")], true),
+        (&[("stop", "n3"), ("rot", "n2"), ("no-start", "n3")], false),
+        // The samples show that n3 has run since.
+        (&[("rot", "n3"), ("member", "n1"), ("member", "n1"), ("end", "n3")], false),
+        (&[("no-stop", "n3")], false),
+        (&[("stall", "n3"), ("no-stop", "n3")], true),
+        (&[("stall", "n3"), ("no-stop", "n2")], false),
+        (&[("stall", "n3"), ("heal", ""), ("no-stop", "n3")], false),
+        (&[("stall", "n3"), ("end", "n3")], false),
+    ];
+    for (number, (lines, is_excused)) in cases.into_iter().enumerate() {
+        let mut scene = short();
+        for ((verb, server), at) in lines.iter().zip((6100..).step_by(100)) {
+            scene.fault(at, verb, Some(*server).filter(|server| !server.is_empty()), verb);
+            if *verb == "stall" {
+                scene.faults.last_mut().expect("a line")["fault"] = serde_json::json!(slow);
+            }
+        }
+        let verdict = report(&scene.write(&format!("excuse-{number}")));
+        assert_eq!(reason(&verdict, "processes").is_good(), is_excused, "{lines:?}");
+    }
+}
+
+#[test]
+fn a_missing_log_of_one_server_may_hide_a_panic() {
+    let dir = short().write("one-log-missing");
+    fs::remove_file(dir.join("n2.log")).expect("a file");
+    assert_verdict(&report(&dir), Verdict::Vacuous, 15, "panics");
 }
 
 #[test]

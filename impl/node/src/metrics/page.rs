@@ -178,7 +178,7 @@ fn proposals(page: &mut Page<'_>, metrics: &Metrics) -> fmt::Result {
     page.counter("snapshot_taken", "Snapshots taken by this server", counters.snapshots_taken)?;
     page.counter(
         "snapshot_installed",
-        "Snapshots installed: received from a leader, or loaded from disk at the start",
+        "Snapshots received from a leader, and installed",
         counters.snapshots_installed,
     )?;
     page.counter("snapshot_chunks_ignored", "Snapshot chunks received but not used", counters.chunks_ignored)

@@ -176,6 +176,8 @@ impl System for Etcd {
     }
 
     fn arguments(processes: &Processes<Etcd>, name: NodeId, server: &Server) -> Result<Vec<String>, Failure> {
+        // The reader of its log learns only later that the server starts again.
+        lock(&processes.system.reported).retain(|(server, _)| *server != name);
         let servers = processes.servers().clone();
         let members = servers.iter().filter(|(other, _)| server.knows.contains(other) || **other == name);
         let members: Vec<_> = members.map(|(name, server)| format!("{name}={}", url(server.peer))).collect();

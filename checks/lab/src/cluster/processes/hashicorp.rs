@@ -97,6 +97,8 @@ impl System for Hashicorp {
         name: NodeId,
         server: &Server,
     ) -> Result<Vec<String>, Failure> {
+        // The reader of its log learns only later that the server starts again.
+        lock(&processes.system.reported).retain(|(server, _)| *server != name);
         let run = &processes.run;
         let servers = processes.servers();
         let voters =

@@ -40,8 +40,9 @@ pub fn read(dir: &Path, name: &dyn Fn(u64) -> Option<String>) -> Result<Vec<Disk
             let record = Message::parse(record);
             writes.extend(write(&record, name));
             let entry = Message::parse(record.bytes(3));
-            if record.number(1) == 2 && entry.number(1) == 0 {
-                let request = Message::parse(entry.bytes(4));
+            let request = Message::parse(entry.bytes(4));
+            // Configuration changes, and requests of the old API, have other fields.
+            if record.number(1) == 2 && entry.number(1) == 0 && request.bytes(2).is_empty() {
                 // After an alarm, or with authentication, etcd may refuse a write that is already in its log.
                 is_certain &= !request.0.iter().any(|(field, _)| matches!(field, 10 | 1000));
                 let (index, term, has_effect) =

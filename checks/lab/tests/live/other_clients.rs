@@ -1,0 +1,155 @@
+//! Writes that are not in the history of a run: a correct cluster is not violated, and a stale read is still found.
+
+use std::fs;
+use std::io::{Read, Write};
+use std::net::TcpStream;
+use std::path::Path;
+use std::process::Stdio;
+use std::time::Duration;
+
+use super::support::{FAST, Lab, all_output, fresh_dir, json, lab, run_lab, verdict_of, wait_until};
+use super::{etcd, hashicorp};
+
+const PATIENCE: Duration = Duration::from_secs(120);
+
+/// Returns the addresses of a run's servers for clients.
+fn endpoints(run: &Path) -> Vec<String> {
+    let servers = json(&run.join("run.json"))["servers"].as_array().cloned().unwrap_or_default();
+    servers.iter().map(|server| server["http"].as_str().expect("an address").to_string()).collect()
+}
+
+/// Sends a request as `curl` does, until one of the servers accepts it.
+fn post(endpoints: &[String], path: &str, body: &str) {
+    let is_accepted = |endpoint: &String| {
+        let mut response = String::new();
+        let head = format!("POST {path} HTTP/1.0\r\nHost: {endpoint}\r\nContent-Length: {}", body.len());
+        let _ = TcpStream::connect(endpoint).and_then(|mut stream| {
+            write!(stream, "{head}\r\n\r\n{body}").and_then(|()| stream.read_to_string(&mut response))
+        });
+        response.split(' ').nth(1) == Some("200")
+    };
+    assert!(wait_until(PATIENCE, || endpoints.iter().any(is_accepted)), "{body}");
+}
+
+#[test]
+fn no_writer_makes_a_correct_cluster_violated() {
+    let cluster = Lab::up_with("writers", &[&FAST[..], &["--snapshot-count", "100"]].concat());
+    let all = endpoints(&cluster.dir);
+    let ctl = |line: &str| cluster.run_ok(&[&["ctl"], &line.split(' ').collect::<Vec<_>>()[..]].concat());
+    let elsewhere = format!("--endpoints {} put a 1", all.join(","));
+    for (line, value) in
+        [("put a 1", "1"), ("cas a 2 --expected 1", "2"), ("put a 3 --no-session", "3"), (&elsewhere, "1")]
+    {
+        ctl(line);
+        assert_eq!(ctl("get a").trim(), value);
+    }
+    ctl("del a");
+    ctl("get a");
+    let home = cluster.dir.parent().expect("a parent directory");
+    let load = ["load", "--clients", "4", "--keys", "2", "--rate", "300", "--for", "2s"];
+    let mut clients = lab(home, &load).stdout(Stdio::null()).spawn().expect("lab load starts");
+    while clients.try_wait().expect("a process").is_none() {
+        post(&all, "/v1/kv", r#"{"op":"put","key":"load/0","value":"same"}"#);
+        ctl("del load/1");
+    }
+    cluster.run_ok(&["chaos", "kill", "leader"]);
+    cluster.run_ok(&["chaos", "start", "all"]);
+    post(&all, "/v1/kv", r#"{"op":"put","key":"a","value":"3"}"#);
+    assert_eq!(ctl("get a").trim(), "3");
+    cluster.run_ok(&["down"]);
+    let page = raftlab_lab::report::story(&cluster.dir).expect("a page");
+    assert!(page.events.iter().all(|event| event.violation.is_none()));
+}
+
+#[test]
+fn without_journals_a_strange_read_is_undecided() {
+    let cluster = Lab::up_with("unrecorded", &[&["--no-record"], &FAST[..]].concat());
+    for line in [&["ctl", "put", "a", "1"][..], &["ctl", "del", "a"], &["ctl", "get", "a"]] {
+        cluster.run_ok(line);
+    }
+    cluster.run(&["down"]);
+    assert_eq!(verdict_of(&cluster.dir, "linearizability"), "INCOMPLETE");
+}
+
+#[test]
+fn a_stale_read_is_found_whoever_wrote_the_newer_value() {
+    for (name, newer) in
+        [("put", r#"{"op":"put","key":"a","value":"2"}"#), ("delete", r#"{"op":"delete","key":"a"}"#)]
+    {
+        let cluster = Lab::up_with(&format!("stale-{name}"), &["--", "--read-mode", "lease"]);
+        let all = endpoints(&cluster.dir);
+        cluster.run_ok(&["move-leader", "n1"]);
+        cluster.run_ok(&["ctl", "put", "a", "1"]);
+        // The lease begins with a round of heartbeats, which a read waits for.
+        cluster.run_ok(&["ctl", "get", "a"]);
+        cluster.run_ok(&["chaos", "skew", "n1", "1%"]);
+        cluster.run_ok(&["chaos", "isolate", "n1"]);
+        let leads = || {
+            cluster.status()["servers"].as_array().expect("servers")[1..]
+                .iter()
+                .any(|own| own["role"].to_string().starts_with("\"leader"))
+        };
+        assert!(wait_until(PATIENCE, leads));
+        post(&all[1..], "/v1/kv", newer);
+        assert_eq!(cluster.run_ok(&["ctl", "get", "a", "--endpoints", &all[0]]).trim(), "1");
+        let down = cluster.run(&["down"]);
+        assert_eq!(down.status.code(), Some(23), "{}", all_output(&down));
+        let page = raftlab_lab::report::story(&cluster.dir).expect("a page");
+        assert!(page.events.iter().any(|event| event.violation.is_some()));
+    }
+}
+
+/// Runs a scenario on another system that reads a, b and c after `writes` have made them 2, nothing and 3. Then forges a
+/// stale read of a, and one of b.
+fn check_system(on: &str, writes: [(&str, &str); 3]) {
+    let home = fresh_dir(&format!("writers-{on}"));
+    let script = "up 3\nput a 1 as a\nput b 1 as b\nexpect a done within 30s\nexpect b done within 30s\nwait 2s\n\
+                  pause follower 1ms\nexpect c = 3 on all within 60s\nwait 2s\nget a as a\nget b as b\nget c as c\n\
+                  expect a reads 2 within 30s\nexpect b reads nothing within 30s\nexpect c reads 3 within 30s\n";
+    fs::create_dir_all(&home).expect("a directory");
+    fs::write(home.join("own.scenario"), script).expect("a file");
+    let (run, arguments) = (home.join("run"), ["run", "own.scenario", "--on", on, "--dir", "run"]);
+    let output = std::thread::scope(|scope| {
+        scope.spawn(|| {
+            let is_ready = || fs::metadata(run.join("faults.jsonl")).is_ok_and(|file| file.len() > 0);
+            assert!(wait_until(PATIENCE, is_ready));
+            for (path, body) in writes {
+                post(&endpoints(&run), path, body);
+            }
+        });
+        run_lab(&home, &arguments)
+    });
+    assert_eq!(verdict_of(&run, "linearizability"), "VERIFIED", "{}", all_output(&output));
+    let history = fs::read_to_string(run.join("history.jsonl")).expect("a history");
+    for read in [r#""value":"2""#, r#""value":null"#] {
+        fs::write(run.join("history.jsonl"), history.replace(read, r#""value":"1""#)).expect("a file");
+        run_lab(&home, &["report", "run"]);
+        assert_eq!(verdict_of(&run, "linearizability"), "VIOLATED", "{read}");
+    }
+}
+
+#[test]
+fn other_clients_write_to_etcd() {
+    if etcd::can_run() {
+        // In base64, a is YQ==, b is Yg==, c is Yw==, 2 is Mg== and 3 is Mw==.
+        let put = ("/v3/kv/put", r#"{"key":"YQ==","value":"Mg=="}"#);
+        let range = ("/v3/kv/deleterange", r#"{"key":"YWE=","range_end":"Yw=="}"#);
+        let transaction = (
+            "/v3/kv/txn",
+            r#"{"success":[{"request_put":{"key":"eg=="}},{"request_put":{"key":"Yw==","value":"Mw=="}}]}"#,
+        );
+        check_system("etcd", [put, range, transaction]);
+    }
+}
+
+#[test]
+fn other_clients_write_to_hashicorp_raft() {
+    if hashicorp::can_run() {
+        let writes = [
+            r#"{"op":"put","key":"a","value":"2"}"#,
+            r#"{"op":"delete","key":"b"}"#,
+            r#"{"op":"cas","key":"c","value":"3"}"#,
+        ];
+        check_system("hashicorp", writes.map(|body| ("/v1/kv", body)));
+    }
+}

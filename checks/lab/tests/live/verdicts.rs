@@ -1,0 +1,76 @@
+//! Expectations that are nearly true, and excuses, where real processes differ from simulated ones.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+
+use serde_json::Value;
+
+use super::support::{all_output, fresh_dir, json, run_lab, verdict_of};
+use super::{etcd, hashicorp};
+
+/// Checks that the last line of each script is false on a backend, and that nothing excuses that.
+fn check_nearly_true(on: &str) {
+    let start = "up 3 --snapshot-count 20\nmove-leader n1\nexpect leader n1 within 30s\n";
+    let scripts = [
+        "load 2 clients reads 1:9 rate 20 for 3s\nwait 4s\nstop n3\nstart n3\nexpect n3 installed a snapshot within 1s",
+        "pause n3 3s\nexpect no leader within 1500ms",
+        "isolate n1\nexpect leader n1 within 500ms",
+        "kill n1\nkill n2\nkill n3\nexpect x = 1 on all within 100ms",
+    ];
+    for (number, lines) in scripts.into_iter().enumerate() {
+        let (home, script) = (fresh_dir(&format!("nearly-{on}-{number}")), format!("{start}{lines}\n"));
+        fs::create_dir_all(&home).expect("a directory");
+        fs::write(home.join("own.scenario"), script).expect("a file");
+        let output = run_lab(&home, &["run", "own.scenario", "--on", on, "--dir", "run"]);
+        let outcomes = json(&home.join("run/scenario.json"))["expectations"].clone();
+        assert_eq!(outcomes[1]["holds"], false, "{lines}\n{}", all_output(&output));
+        assert_eq!(verdict_of(&home.join("run"), "scenario"), "UNEXPECTED", "{lines}");
+    }
+}
+
+#[test]
+fn nearly_true_is_false_on_own_servers() {
+    check_nearly_true("udp");
+}
+
+#[test]
+fn nearly_true_is_false_on_etcd() {
+    if etcd::can_run() {
+        check_nearly_true("etcd");
+    }
+}
+
+#[test]
+fn nearly_true_is_false_on_hashicorp_raft() {
+    if hashicorp::can_run() {
+        check_nearly_true("hashicorp");
+    }
+}
+
+/// Runs a scenario on one etcd server inside a shell script, which runs `then` when etcd is up. Returns the verdict on the
+/// processes.
+fn processes_of_wrapped_etcd(name: &str, then: &str) -> Value {
+    let home = fresh_dir(name);
+    fs::create_dir_all(&home).expect("a directory");
+    let program = home.join("etcd");
+    let script = format!(
+        "#!/bin/sh\n[ \"$1\" = --config-file ] || exec etcd \"$@\"\netcd \"$@\" &\n\
+         trap 'kill $!; wait; exit 1' TERM\n{then}\n"
+    );
+    fs::write(&program, script).expect("a file");
+    fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).expect("a program");
+    let lines = "up 1\nput x 1 as one\nexpect one done within 30s\npause n1 1ms\nwait 3s\n";
+    fs::write(home.join("own.scenario"), lines).expect("a file");
+    let program = program.to_str().expect("a path");
+    run_lab(&home, &["run", "own.scenario", "--on", "etcd", "--etcd", program, "--dir", "run"]);
+    verdict_of(&home.join("run"), "processes")
+}
+
+#[test]
+fn a_server_that_stops_with_an_error_or_by_itself_is_not_excused() {
+    if etcd::can_run() {
+        assert_eq!(processes_of_wrapped_etcd("stops-badly", "wait"), "ERROR");
+        let exits = "until [ -s run/faults.jsonl ]; do sleep 0.1; done; kill $!; wait; exit 0";
+        assert_eq!(processes_of_wrapped_etcd("exits", exits), "ERROR");
+    }
+}

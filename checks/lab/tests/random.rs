@@ -10,8 +10,9 @@ use raftlab_lab::random::judge::{check_history, run};
 use raftlab_lab::random::plan::Plan;
 use raftlab_lab::random::run::{Outcome, Recovery};
 use raftlab_lab::random::shrink::shrink;
-use raftlab_lab::scenario::Scenario;
-use raftlab_model::Weakening;
+use raftlab_lab::scenario::{DataFault, Scenario};
+use raftlab_model::{HostBug, Weakening};
+use raftlab_node::wal::Damage;
 
 fn outcome(operations: Vec<Operation>) -> Outcome {
     Outcome {
@@ -40,6 +41,27 @@ fn operation(action: Action, times: (u64, u64), response: Response) -> Operation
 fn correct_runs_have_no_findings() {
     for seed in [73, 448] {
         assert_eq!(run(&Plan::new(seed, Duration::from_secs(20)), None).1, None, "seed {seed}");
+    }
+}
+
+/// Each kind of loss, in a cluster that gets that far.
+#[test]
+fn a_server_that_has_lost_data_is_noticed_unless_the_hosts_check_for_it() {
+    for loss in [
+        DataFault::Wipe,
+        DataFault::Restore,
+        DataFault::Rot(Damage::Zeros),
+        DataFault::Rot(Damage::LastSegment),
+    ] {
+        let plan = Plan { faults: Vec::new(), loss: Some(loss), ..Plan::new(1, Duration::from_secs(1)) };
+        let (outcome, finding) = run(&plan, None);
+        assert_eq!(
+            (finding, outcome.faults["disk_rot"] + outcome.faults["disk_replaced"]),
+            (None, 1),
+            "{loss:?}"
+        );
+        let finding = run(&plan, Some(Weakening::HostBug(HostBug::WipedServerReturns))).1;
+        assert!(finding.is_some(), "{loss:?}");
     }
 }
 

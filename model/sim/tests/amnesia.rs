@@ -176,6 +176,17 @@ fn a_damaged_log_is_refused_without_any_peer() {
     }
 }
 
+/// The damage does not come from the world's faults, just as if the server had written it.
+#[test]
+fn a_refusal_to_start_without_an_injected_fault_is_a_failure() {
+    let (mut world, [_, server, _]) = cluster(7, Arc::new(NoBugs));
+    world.stop(server);
+    Damage::Zeros.inject(world.server(server).unwrap().disk(), 0).unwrap();
+    world.start(server).unwrap_err();
+    let server = world.server(server).unwrap();
+    assert_eq!((server.refusal, server.failure.is_some()), (None, true));
+}
+
 /// The new leader has joined later, from a snapshot, and never had the removed server in a configuration.
 #[test]
 fn no_leader_adds_a_removed_server_again() {

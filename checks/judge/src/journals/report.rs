@@ -13,6 +13,7 @@ use super::events::Events;
 use super::figures::Figures;
 use super::properties::{CheckedProperty, PropertyChecks, When};
 use super::read::{InputError, Position};
+use crate::history::LoggedWrite;
 
 /// Length at which the text of a finding is cut, in bytes. Findings may quote whole logs.
 const MESSAGE_BYTES_MAX: usize = 1500;
@@ -40,6 +41,9 @@ pub struct Report {
     /// Events for the viewer. Empty if the journals were kept in memory.
     #[serde(skip)]
     pub events: Events,
+    /// Committed writes to [`Options::keys`](super::Options::keys). `None` if the replay stopped early.
+    #[serde(skip)]
+    pub writes: Option<Vec<LoggedWrite>>,
 }
 
 /// The size of a replayed run.
@@ -131,6 +135,7 @@ impl Report {
             properties,
             figures: Figures::default(),
             events: Events::default(),
+            writes: None,
         }
     }
 
@@ -145,8 +150,12 @@ impl Report {
             exit::OK => "every server did what the core does, and no property was violated",
             exit::VIOLATED => "a property was violated",
             exit::DIVERGED => "a process diverged from the core",
-            exit::VACUOUS => "no leader was elected, or nothing was applied: the run proves nothing",
-            _ => "the journals prove nothing",
+            exit::NOT_LINEARIZABLE => "the clients' history is not linearizable",
+            exit::UNDECIDED => "it is undecided whether the clients' history is linearizable",
+            exit::VACUOUS => {
+                "no leader was elected, or nothing was applied or acknowledged: the run proves nothing"
+            }
+            _ => "the recordings prove nothing",
         }
     }
 

@@ -19,6 +19,7 @@ use super::report::{Finding, Kind, Report, Totals};
 use super::sent_messages::SentMessages;
 use super::server::{Divergence, RecordedOutcome, Server, StepResult};
 use super::state_machine::StateMachine;
+use super::writes::Writes;
 
 /// Number of steps between two checks of the whole cluster.
 const FULL_CHECK_INTERVAL: u64 = 10_000;
@@ -36,6 +37,9 @@ pub struct Run {
     pub(super) state_machines: BTreeMap<NodeId, StateMachine>,
     pub(super) applied_log: AppliedLog,
     pub(super) sent: SentMessages,
+    pub(super) writes: Writes,
+    /// Real time of the record that is being replayed, in microseconds.
+    pub(super) now_us: u64,
     /// Results of the checks.
     pub checks: PropertyChecks,
     pub(super) totals: Totals,
@@ -50,8 +54,8 @@ pub struct Run {
     findings: Vec<Finding>,
     /// Initial voters of the cluster.
     initial_voters: Option<Voters>,
-    /// True if servers were restarted with other initial voters on purpose. Then a difference is no error.
-    has_other_initial_voters: bool,
+    /// Servers that were started with other initial voters on purpose.
+    edited: BTreeSet<NodeId>,
     has_host_bugs: bool,
     replaced_disks: BTreeSet<NodeId>,
     /// Records of incarnations that started from a replaced disk. They are replayed only if the server takes part.
@@ -91,6 +95,14 @@ impl Run {
     /// Fails if a journal is missing or incomplete.
     pub fn open(dir: &Path, options: &Options) -> Result<Run, InputError> {
         let (found, steps) = read::find(dir, &options.killed)?;
+        for (id, starts) in &options.starts {
+            if found.get(id).map_or(0, |incarnations| incarnations.len() as u64) < *starts {
+                return Err(InputError::Missing(
+                    journal::name(*id, *starts),
+                    "the run started this incarnation",
+                ));
+            }
+        }
         let incarnations = found.values().map(|incarnations| incarnations.len() as u64).sum();
         let totals = Totals { servers: found.len() as u64, incarnations, ..Totals::default() };
         let journals =
@@ -127,13 +139,15 @@ impl Run {
             state_machines: BTreeMap::new(),
             applied_log: AppliedLog::default(),
             sent: SentMessages::default(),
+            writes: Writes::new(options.keys.clone()),
+            now_us: 0,
             checks: PropertyChecks::default(),
             findings: Vec::new(),
             totals,
             figures: None,
             events: None,
             initial_voters: None,
-            has_other_initial_voters: options.has_other_initial_voters,
+            edited: options.edited.clone(),
             has_host_bugs: options.has_host_bugs,
             replaced_disks: options.replaced_disks.clone(),
             held_back: BTreeMap::new(),
@@ -199,6 +213,7 @@ impl Run {
 
     /// Returns the report. `stopped` is the reason if the replay stopped early.
     pub fn report(mut self, stopped: Option<Stop>, took: Duration) -> Report {
+        let writes = stopped.is_none().then_some(self.writes.list);
         match stopped {
             Some(Stop::Input(error)) => self.findings.push(Finding::of_input(&error)),
             Some(Stop::Diverged(finding)) => self.findings.push(finding),
@@ -219,7 +234,7 @@ impl Run {
         }
         let figures = self.figures.take().unwrap_or_default();
         let events = self.events.take().unwrap_or_default();
-        Report { figures, events, ..Report::new(self.findings, &self.checks, self.totals, took) }
+        Report { figures, events, writes, ..Report::new(self.findings, &self.checks, self.totals, took) }
     }
 
     /// Returns the server whose next record is the earliest.
@@ -273,6 +288,7 @@ impl Run {
     fn take(&mut self, id: NodeId) -> Result<(), Stop> {
         let Some(journal) = self.journals.get_mut(&id) else { return Ok(()) };
         let at = journal.position(id);
+        self.now_us = journal.real();
         let Some(record) = journal.pop()? else { return Ok(()) };
         match &record {
             Record::CoreStart(began) if self.has_lost_data_on_purpose(id, began) => {
@@ -343,7 +359,7 @@ impl Run {
         if config.initial_membership().voters().contains(id) {
             let initial_voters =
                 self.initial_voters.get_or_insert_with(|| began.config.initial_voters.clone());
-            if *initial_voters != began.config.initial_voters && !self.has_other_initial_voters {
+            if *initial_voters != began.config.initial_voters && !self.edited.contains(&id) {
                 return Err(InputError::OtherInitialVoters(file()).into());
             }
         }
@@ -399,11 +415,7 @@ impl Run {
     fn check_disk(&mut self, at: Position, began: &CoreStart) -> Option<String> {
         let found = &began.durable;
         let server = self.servers.get(&at.id)?;
-        // The disk may have gained a lease promise (how long the server refuses to vote). A server with leases writes
-        // it before its core starts, because an older version may have promised without writing it down.
-        let is_added = began.config.features.lease().is_some_and(|lease| lease.promise == found.promise);
-        let before = Durable { promise: Span(0), ..found.clone() };
-        if server.can_contain_after_crash(found) || is_added && server.can_contain_after_crash(&before) {
+        if server.can_contain_after_crash(found) {
             return None;
         }
         let short = |durable: &Durable| {

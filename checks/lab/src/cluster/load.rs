@@ -25,6 +25,9 @@ use crate::run::files::Second;
 use crate::scenario::Load;
 use raftlab_judge::history::{Action, Operation, Outcome};
 
+/// Start of the keys that a load uses.
+pub const KEY_PREFIX: &str = "load/";
+
 /// Time that a client keeps trying one request.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -40,6 +43,7 @@ pub struct Workload {
     listener: Mutex<Option<UnboundedSender<Second>>>,
     clients: AtomicU64,
     done: AtomicU64,
+    last_done_start_us: AtomicU64,
     seed: u64,
     /// Requests that a scenario sent one by one.
     requests: Mutex<Requests>,
@@ -84,6 +88,7 @@ impl Workload {
             listener: Mutex::default(),
             clients: AtomicU64::new(0),
             done: AtomicU64::new(0),
+            last_done_start_us: AtomicU64::new(0),
             seed,
             requests: Mutex::default(),
         })
@@ -92,6 +97,11 @@ impl Workload {
     /// Returns the number of operations that have succeeded.
     pub fn done(&self) -> u64 {
         self.done.load(Ordering::Relaxed)
+    }
+
+    /// Returns the latest start of an operation that has succeeded, in microseconds.
+    pub fn last_done_start_us(&self) -> u64 {
+        self.last_done_start_us.load(Ordering::Relaxed)
     }
 
     /// Returns the seed of the clients.
@@ -111,7 +121,10 @@ impl Workload {
 
     /// Records an operation that has ended.
     pub fn record(&self, operation: &Operation) {
-        self.done.fetch_add(u64::from(operation.is_done()), Ordering::Relaxed);
+        if operation.is_done() {
+            self.last_done_start_us.fetch_max(operation.start_us, Ordering::Relaxed);
+            self.done.fetch_add(1, Ordering::Relaxed);
+        }
         self.history.record(operation);
     }
 
@@ -162,7 +175,9 @@ impl Workload {
             Request::Change(_) => None,
         };
         let mut requests = lock(&self.requests);
+        // The name now stands for this request, even if an earlier one with the same name ends later.
         requests.outcomes.remove(name);
+        requests.in_progress.values_mut().filter(|own| own.name == name).for_each(|own| own.name.clear());
         requests.sent += 1;
         let number = requests.sent;
         requests.in_progress.insert(number, InProgress { name: name.into(), start_us, operation });
@@ -219,7 +234,7 @@ impl Load {
     pub fn plan(&self, first: u64, seed: u64) -> Plan {
         let Load { clients, reads, keys, rate, .. } = *self;
         let clients = first..first + u64::from(clients);
-        Plan { clients, keys: keys.into(), key_prefix: "load/", reads, mix: Mix::All, rate, seed }
+        Plan { clients, keys: keys.into(), key_prefix: KEY_PREFIX, reads, mix: Mix::All, rate, seed }
     }
 }
 

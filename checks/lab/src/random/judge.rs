@@ -63,7 +63,14 @@ pub fn check_history(outcome: &mut Outcome) -> Option<Finding> {
     let finding = |why: String, exit| Some(Finding { property: "linearizability".into(), why, exit });
     let history = match History::new(std::mem::take(&mut outcome.operations)) {
         Ok(history) => history,
-        // Without responses there is nothing to check. The recovery check reports a cluster that serves no client.
+        Err(error @ HistoryError::NothingDone(_)) if outcome.recovery == Recovery::Recovered => {
+            return Some(Finding {
+                property: "liveness".into(),
+                why: error.to_string(),
+                exit: exit::NOT_LIVE,
+            });
+        }
+        // Without responses there is nothing to check. The result of the recovery says why there are none.
         Err(HistoryError::Empty | HistoryError::NothingDone(_)) => return None,
         Err(error) => return finding(error.to_string(), exit::INTERNAL),
     };

@@ -3,19 +3,25 @@
 //! The servers' own logs on disk ([`DiskWrite`]) have every entry, term and vote in order, but no times. Times come from
 //! the events and samples. A server's log at a moment is the part that goes with its term and commitIndex then.
 
+mod writes;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hasher};
+use std::iter::once;
 
 use raftlab_check::stream::{Event, Kind, LogEntry, Mark, Role, ServerState};
 use raftlab_check::verdict::{Verdict, exit};
 use raftlab_judge::journals::{Commit, Events, Figures, ServerFigures};
 use raftlab_units::format::grouped;
 
-use super::{Judged, Validation};
+use super::{Judged, Reason, Validation};
 use crate::run::disk_log::DiskWrite;
 use crate::run::files::{EventLine, FaultLine};
 use crate::run::read::Run;
 use crate::run::sample::{self, Sample};
+
+/// Name of this check in the report.
+pub const WHAT: &str = "logs on disk";
 
 /// Number of log entries that a state shows.
 const ENTRIES_MAX: usize = 5;
@@ -26,10 +32,10 @@ pub type Logs = BTreeMap<String, Vec<DiskWrite>>;
 /// An entry by its index and term. Its content, and its predecessor, must be the same on all servers.
 type Id = (u64, u64);
 
-/// Checks the logs of all servers, and derives the figures and events of the report.
-pub fn validation(run: &Run, logs: &Logs) -> Validation {
+/// Checks the logs of all servers, and derives the figures and events of the report. Lists the writes to `keys`.
+pub fn validation(run: &Run, logs: &Logs, keys: &BTreeSet<String>) -> Validation {
     let system = run.document.as_ref().and_then(|document| document.system.clone()).unwrap_or_default();
-    let writes = logs.values().map(Vec::len).sum::<usize>();
+    let writes = logs.values().flatten().filter(|write| !matches!(write, DiskWrite::Key(_))).count();
     let finals: BTreeMap<_, _> = logs.iter().map(|(server, writes)| (server, Log::replay(writes))).collect();
     let figures = figures(run, logs, &finals);
     let judged = |name: &str, violated: Option<String>, says: &str| Judged {
@@ -51,15 +57,35 @@ pub fn validation(run: &Run, logs: &Logs) -> Validation {
     if figures.advances > 0 {
         properties.push(judged("committed on a quorum", unfounded, "in every sample of a leader"));
     }
+    let violated = properties.iter().find(|own| own.holds == Some(false));
+    let verdict = if violated.is_some() { Verdict::Violated } else { Verdict::Verified };
+    let defect =
+        incomplete(run, &finals).map(|says| Reason::new("journals", Verdict::Error, exit::DATA, says));
+    let summary = format!("{system} wrote {} entries and votes", grouped(writes as u64));
     Validation {
-        what: "logs on disk",
-        verdict: Verdict::Verified,
-        exit: exit::OK,
-        lines: vec![format!("{system} wrote {} entries and votes", grouped(writes as u64))],
+        what: WHAT,
+        verdict,
+        exit: verdict.exit(),
+        lines: once(summary).chain(violated.map(|own| format!("{}: {}", own.name, own.says))).collect(),
         properties,
         events: events(run, logs, &figures),
+        writes: defect.is_none().then(|| writes::writes(run, logs, keys)),
+        defect,
         figures,
     }
+}
+
+/// Returns a server whose log is missing, or ends before the entries that the server had applied, if there is one.
+fn incomplete(run: &Run, finals: &BTreeMap<&String, Log<'_>>) -> Option<String> {
+    let answers = run.samples.iter().filter(|own| own.reachable);
+    let last: BTreeMap<_, _> = answers.map(|own| (&own.server, own.applied.unwrap_or(0))).collect();
+    last.into_iter().find_map(|(server, applied)| {
+        let file = format!("journals/{server}.jsonl");
+        let Some(log) = finals.get(server) else { return Some(format!("{file} is missing")) };
+        let end = log.entries.last().map_or(0, |((index, _), ..)| *index).max(log.snapshot.0);
+        (end < applied)
+            .then(|| format!("{file} ends at index {end}, but {server} had applied index {applied}"))
+    })
 }
 
 /// The log of a server at one moment, with its term, vote and commitIndex.
@@ -94,6 +120,7 @@ impl<'a> Log<'a> {
             }
             DiskWrite::Entry { index, .. } | DiskWrite::Snapshot { index, .. }
                 if *index <= self.snapshot.0 => {}
+            DiskWrite::Key(_) => {}
             DiskWrite::Entry { index, term, value, digest } => {
                 let keep = self.entries.partition_point(|((own, _), ..)| own < index);
                 let removed = self.entries.split_off(keep);

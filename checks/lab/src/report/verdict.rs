@@ -2,17 +2,18 @@
 //!
 //! A run is `VERIFIED` only if nothing is missing: complete files, replayed journals, a linearizable history, faults that
 //! fired, acknowledged operations, and a scenario whose expectations were met. A scenario can declare that it violates a
-//! property: then it must, and that violation does not count against it.
+//! property: then it must, and the run is "VIOLATED, as expected", with exit code 0.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use raftlab_check::verdict::{Verdict, exit};
 use raftlab_node::chaos::FaultCount;
 use raftlab_units::format::{grouped, seconds};
 
+use super::excuses;
 use super::findings::Findings;
 use super::followed::results;
-use super::{Judgements, Linearizability, Validation};
+use super::{Judgements, Linearizability, Validation, observed};
 use crate::run::fault_windows::FaultKind;
 use crate::run::files::Stopped;
 use crate::run::read::Run;
@@ -36,8 +37,6 @@ pub struct Reason {
     pub exit: u8,
     /// Explanation.
     pub says: String,
-    /// True if the scenario is meant to cause this violation.
-    pub is_expected: bool,
 }
 
 /// The verdict of a run.
@@ -54,8 +53,8 @@ pub struct LiveVerdict {
 }
 
 impl Reason {
-    fn new(what: &str, verdict: Verdict, exit: u8, says: impl Into<String>) -> Reason {
-        Reason { what: what.into(), verdict, exit, says: says.into(), is_expected: false }
+    pub(super) fn new(what: &str, verdict: Verdict, exit: u8, says: impl Into<String>) -> Reason {
+        Reason { what: what.into(), verdict, exit, says: says.into() }
     }
 
     fn holds(what: &str, says: impl Into<String>) -> Reason {
@@ -64,13 +63,14 @@ impl Reason {
 
     /// Returns whether the check passed, or found a violation that was expected.
     pub fn is_good(&self) -> bool {
-        self.verdict == Verdict::Verified || self.is_expected
+        matches!(self.verdict, Verdict::Verified | Verdict::ViolatedAsExpected)
     }
 
     /// Returns a one-character symbol for the result.
     pub fn mark(&self) -> &'static str {
         match self.verdict {
-            _ if self.is_good() => "✔",
+            Verdict::Verified => "✔",
+            Verdict::ViolatedAsExpected => "!",
             Verdict::Incomplete | Verdict::Vacuous => "?",
             _ => "✗",
         }
@@ -95,7 +95,7 @@ impl Reason {
 impl LiveVerdict {
     /// Returns the line of `verdict.txt`.
     pub fn line(&self) -> String {
-        format!("{}  {}   exit {}", self.verdict, self.says, self.exit)
+        self.verdict.line(&self.says, self.exit)
     }
 
     /// Combines the checks into a verdict. If all passed, `says` makes the summary from the expected violations found.
@@ -104,21 +104,22 @@ impl LiveVerdict {
         expected: &[Violation],
         says: impl FnOnce(&[&str]) -> String,
     ) -> LiveVerdict {
-        for reason in &mut reasons {
-            reason.is_expected = expected.iter().any(|violation| reason.shows(*violation));
-            reason.says += if reason.is_expected { " (expected)" } else { "" };
+        for reason in reasons.iter_mut().filter(|reason| expected.iter().any(|own| reason.shows(*own))) {
+            reason.verdict = Verdict::ViolatedAsExpected;
+            reason.says += " (expected)";
         }
-        let (expected, others): (Vec<&Reason>, Vec<&Reason>) =
-            reasons.iter().partition(|reason| reason.is_expected);
-        let verdict = others.iter().fold(Verdict::Verified, |worst, reason| worst.worse(reason.verdict));
-        let worst: Vec<_> = others.iter().filter(|own| own.verdict == verdict && !own.is_good()).collect();
+        let verdict = reasons.iter().fold(Verdict::Verified, |worst, reason| worst.worse(reason.verdict));
+        let worst: Vec<_> = reasons.iter().filter(|own| own.verdict == verdict && !own.is_good()).collect();
+        let expected = reasons.iter().filter(|own| own.verdict == Verdict::ViolatedAsExpected);
         // The replay fails whenever one of its properties does.
-        let expected: Vec<_> =
-            expected.iter().map(|own| own.violation()).filter(|what| *what != "replay").collect();
+        let expected: Vec<_> = expected
+            .map(Reason::violation)
+            .filter(|what| !["replay", observed::WHAT].contains(what))
+            .collect();
         let exit = worst.first().map_or(exit::OK, |reason| reason.exit);
         let text = |own: &Reason| match own.what.as_str() {
             // The replay's text needs no prefix: it is a whole sentence about the first violation.
-            "replay" => own.says.clone(),
+            "replay" | observed::WHAT => own.says.clone(),
             what => format!("{what}: {}", own.says),
         };
         let says = match &worst[..] {
@@ -148,7 +149,8 @@ pub fn judge(run: &Run, findings: &Findings, judgements: &Judgements) -> LiveVer
     if run.has_clients() {
         reasons.push(acknowledged(findings, judgements.linearizability.as_ref()));
     }
-    reasons.push(processes(run));
+    reasons.extend(answers(run));
+    reasons.push(processes(run, findings));
     reasons.push(panics(run));
     let scenario = scenario(run, &reasons);
     if run.scenario.is_some() && scenario.as_ref().is_some_and(|own| own.verdict == Verdict::Incomplete) {
@@ -156,12 +158,14 @@ pub fn judge(run: &Run, findings: &Findings, judgements: &Judgements) -> LiveVer
         reasons.retain(|reason| reason.verdict != Verdict::Vacuous);
     }
     reasons.extend(scenario);
-    LiveVerdict::of(reasons, &run.expected_violations, |violations| {
+    // Without a fault, a violation is a bug, whatever the scenario says.
+    let expected = if excuses::has_faults(run, u64::MAX) { &run.expected_violations[..] } else { &[] };
+    LiveVerdict::of(reasons, expected, |violations| {
         if !violations.is_empty() {
             let faults = findings.fault_windows.iter().take(CAUSES_MAX).map(|own| format!("`{}`", own.text));
             let after = faults.reduce(|all, fault| format!("{all}, {fault}"));
             let after = after.map_or(String::new(), |faults| format!(", after {faults}"));
-            return format!("expected violation found: {}{after}", violations.join(", "));
+            return format!("{}{after}", violations.join(", "));
         }
         let results = results(run, findings, judgements.validation.as_ref());
         if results.is_empty() { "every check passed".to_string() } else { results.join(". ") }
@@ -241,6 +245,7 @@ fn replay(validation: Option<&Validation>) -> Vec<Reason> {
         cause => cause.unwrap_or(summary).to_string(),
     };
     let mut reasons = vec![Reason::new(validation.what, validation.verdict, validation.exit, says)];
+    reasons.extend(validation.defect.clone());
     // Properties that were never evaluated are listed with the journals, and count in the validation's own verdict.
     let judged = validation.properties.iter().filter_map(|own| Some((own, own.holds?)));
     reasons.extend(judged.map(|(own, holds)| {
@@ -363,10 +368,10 @@ fn is_ended_between(run: &Run, before: &Sample, after: &Sample) -> bool {
         .any(|fault| FaultKind::of(fault) == Some(FaultKind::Down) || fault.verb == "start")
 }
 
-/// Checks that no process ended by itself.
-fn processes(run: &Run) -> Reason {
+/// Checks that every process started, ran and stopped as it was told, unless a fault kept it from that.
+fn processes(run: &Run, findings: &Findings) -> Reason {
     let what = "processes";
-    if let Some(end) = run.faults.iter().find(|fault| fault.verb == "end") {
+    if let Some(end) = excuses::unexplained_failure(run, findings) {
         let says = format!("{}, at {}", end.text, time(run, end.at_us()));
         return Reason::new(what, Verdict::Error, exit::INTERNAL, says);
     }
@@ -381,7 +386,11 @@ fn processes(run: &Run) -> Reason {
     if run.samples.is_empty() {
         return unseen(what);
     }
-    Reason::holds(what, "no process ended by itself")
+    let has_ended = run.faults.iter().any(|line| line.verb == "end");
+    Reason::holds(
+        what,
+        if has_ended { "only injected faults ended processes" } else { "no process ended by itself" },
+    )
 }
 
 /// Checks that every injected fault fired.
@@ -409,8 +418,11 @@ fn faults(run: &Run, counts: Option<&[FaultCount]>) -> Reason {
 fn acknowledged(findings: &Findings, linearizability: Option<&Linearizability>) -> Reason {
     let what = "acknowledged";
     // Single operations of a scenario are in the history, but not in `load.jsonl`.
-    let done = findings.clients.done.max(linearizability.map_or(0, |own| own.writes));
-    let writes = linearizability.map(|own| own.writes);
+    let writes = linearizability.map(|own| match own.writes {
+        0 => own.added.iter().filter(|write| write.is_done()).count() as u64,
+        writes => writes,
+    });
+    let done = findings.clients.done.max(writes.unwrap_or(0));
     if done == 0 || writes == Some(0) {
         let missing = if done == 0 { "operation" } else { "write" };
         let says = format!("no {missing} was acknowledged, so the run proves nothing about lost data");
@@ -420,16 +432,32 @@ fn acknowledged(findings: &Findings, linearizability: Option<&Linearizability>) 
     Reason::holds(what, format!("{} operations{writes}", grouped(done)))
 }
 
+/// Returns a result only if a write timed out before anything was done to the cluster. The history allows any outcome for
+/// such a write, but nothing explains it.
+fn answers(run: &Run) -> Option<Reason> {
+    let is_changed = |at_us| run.faults.first().is_some_and(|line| line.at_us() <= at_us);
+    let at_us =
+        run.first_timeout_us.filter(|at_us| !is_changed(*at_us) && !excuses::has_faults(run, *at_us))?;
+    let says = format!(
+        "a write timed out at {}, before any fault was injected: see the servers' logs",
+        time(run, at_us)
+    );
+    Some(Reason::new("answers", Verdict::Incomplete, exit::INCOMPLETE, says))
+}
+
 /// Returns the result of a check for which there is no data.
 fn unseen(what: &str) -> Reason {
     Reason::new(what, Verdict::Vacuous, exit::VACUOUS, "no server ever answered")
 }
 
 fn panics(run: &Run) -> Reason {
-    let logs: Vec<String> = run.servers().iter().map(|server| format!("{server}.log")).collect();
-    let are_logs = run.files.iter().any(|file| logs.contains(&file.name) && file.is_whole());
+    let has_log = |server: &str| {
+        run.files.iter().any(|file| file.is_whole() && file.name.strip_suffix(".log") == Some(server))
+    };
+    let reporters: BTreeSet<_> = run.events.iter().map(|line| line.event.server.as_str()).collect();
+    let are_logs = run.servers().iter().any(|server| has_log(server)) && reporters.into_iter().all(has_log);
     match &run.panics[..] {
-        [] if !are_logs => Reason::new("panics", Verdict::Vacuous, exit::VACUOUS, "no server logs found"),
+        [] if !are_logs => Reason::new("panics", Verdict::Vacuous, exit::VACUOUS, "server logs are missing"),
         [] => Reason::holds("panics", "none in the server logs"),
         [first, ..] => {
             let says = format!("{} in all; {first}", run.panics.len());

@@ -169,7 +169,8 @@ impl<'a, S: System> Explorer<'a, S> {
     ///
     /// Returns an [`Error`] if the system cannot be explored correctly.
     pub fn run(&self) -> Result<Report<S>, Error> {
-        let (settings, properties) = (&self.settings, self.system.properties());
+        let (settings, mut properties) = (&self.settings, self.system.properties());
+        properties.extend(self.system.preconditions());
         if let Some(property) =
             properties.iter().find(|property| property.expectation == Expectation::Eventually)
         {
@@ -207,7 +208,9 @@ impl<'a, S: System> Explorer<'a, S> {
         // while the report is built.
         let run = || {
             let model = TypedModel::new(self.system, Properties::new(properties), group, seed);
-            search(settings, model.machine())?.report(&model)
+            let mut report = search(settings, model.machine())?.report(&model)?;
+            report.find_unchecked(self.system);
+            Ok(report)
         };
         catch_unwind(AssertUnwindSafe(run))
             .unwrap_or_else(|panic| Err(Error::Panicked(panic_message(&*panic))))

@@ -138,4 +138,4 @@ pub use system::{
     Action, Condition, Discovery, Msg, OfAll, OfHistory, OfMessage, OfOne, OfPair, OfStep, Property, Random,
     Reads, State, Storage, System, Timer,
 };
-pub use verdict::Verdict;
+pub use verdict::{Vacuity, Verdict};

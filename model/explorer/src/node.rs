@@ -34,6 +34,7 @@ pub use self::actor::{Event, NodeState, Replay, WithText};
 pub use self::audit::Audit;
 use self::raft::{Raft, RaftState};
 use crate::error::Error;
+use crate::report::RESTART;
 use crate::symmetry::Permutation;
 use crate::system::{Action, Discovery, Msg, Property, Reads, State, System, Timer, show};
 
@@ -278,8 +279,6 @@ pub struct Nodes<N: Node> {
     properties: Vec<(Expectation, &'static str, OfViews<N>)>,
     /// Imports of a regression test, and the function that starts a node.
     test: Option<(String, String)>,
-    /// Makes the properties of Raft, if [`Nodes::raft`] added them.
-    of_raft: fn() -> Vec<Property<Nodes<N>>>,
 }
 
 impl<N: Node> Nodes<N> {
@@ -293,12 +292,13 @@ impl<N: Node> Nodes<N> {
             restarts: 0,
             properties: Vec::new(),
             test: None,
-            of_raft: Vec::new,
         };
         nodes.network(Network::default())
     }
 
     /// Lets nodes crash and restart, at most `max` times in one execution. By default, they do not.
+    ///
+    /// If no restart ever changes a node, the verdict is `VACUOUS`: see [`Node::restart`].
     #[must_use]
     pub fn restarts(mut self, max: u32) -> Self {
         self.restarts = max;
@@ -392,7 +392,6 @@ impl<N: Node> Nodes<N> {
         for actor in &mut self.model.actors {
             actor.raft = Some(N::raft);
         }
-        self.of_raft = raft_properties::all;
         self
     }
 }
@@ -414,7 +413,18 @@ impl<N: Node> System for Nodes<N> {
             };
             Property { expectation: expectation.clone(), name, reads: Reads::All(Box::new(of_states)) }
         });
-        own.chain((self.of_raft)()).collect()
+        let of_raft = self.is_raft().then(|| raft_properties::all(self.model.actors.len()));
+        let restart =
+            self.model.actors.first().filter(|actor| actor.restarts).cloned().map(|actor| Property {
+                expectation: Expectation::Sometimes,
+                name: RESTART,
+                reads: Reads::One(Box::new(move |id, state| actor.restart_matters(id, state))),
+            });
+        own.chain(of_raft.into_iter().flatten()).chain(restart).collect()
+    }
+
+    fn preconditions(&self) -> Vec<Property<Self>> {
+        if self.is_raft() { raft_properties::preconditions() } else { Vec::new() }
     }
 
     fn has_boundary(&self) -> bool {
@@ -461,7 +471,7 @@ impl<N: Node> System for Nodes<N> {
     }
 
     fn permute_state(&self, node: Id, state: &State<Self>, by: &Permutation) -> State<Self> {
-        self.model.actors[usize::from(node)].renamed_state(state, by)
+        self.model.actors[usize::from(node)].renamed_state(node, state, by)
     }
 
     fn permute_message(&self, message: &Msg<Self>, by: &Permutation) -> Msg<Self> {
@@ -504,6 +514,10 @@ impl<N: Node> System for Nodes<N> {
 }
 
 impl<N: Node> Nodes<N> {
+    fn is_raft(&self) -> bool {
+        self.model.actors.iter().any(|actor| actor.raft.is_some())
+    }
+
     /// Returns the index in [`System::budgets`] of the limit for this event.
     fn budget_of(&self, event: &actor::EventOf<N>) -> Option<usize> {
         match event {

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use crate::system::{Discovery, System};
+use stateright::Expectation;
+
+use crate::system::{Discovery, Reads, System};
 
 /// Reason why an exploration ended before it had visited every state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -82,6 +84,9 @@ pub struct Coverage {
 /// Property name under which panics of the model's code are reported.
 pub const PANIC: &str = "the model's code does not panic";
 
+/// Name of the condition that a restart must meet at least once, if nodes may restart.
+pub(crate) const RESTART: &str = "a restart changes a node";
+
 /// Disk statistics of an exploration.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -159,6 +164,9 @@ pub struct Report<S: System> {
     pub limit: Option<Limit>,
     /// Violated and reached properties, violations first.
     pub discoveries: Vec<Discovery<S>>,
+    /// Names of the `always` properties that were given no data, and so could not be violated: their
+    /// [precondition](System::preconditions) was not reached, or there was no pair, step or message to read.
+    pub unchecked: Vec<&'static str>,
     /// Counts for each level.
     pub levels: Vec<Level>,
     /// Counts for each kind of action.
@@ -188,6 +196,31 @@ impl<S: System> Report<S> {
     /// Returns all violations.
     pub fn violations(&self) -> impl Iterator<Item = &Discovery<S>> {
         self.discoveries.iter().filter(|discovery| discovery.is_violation)
+    }
+
+    /// Sets [`Report::unchecked`], and removes the reached preconditions from the discoveries.
+    pub(crate) fn find_unchecked(&mut self, system: &S) {
+        let preconditions = system.preconditions();
+        for property in
+            system.properties().iter().filter(|property| property.expectation == Expectation::Always)
+        {
+            let name = property.name;
+            let has_data = if preconditions.iter().any(|condition| condition.name == name) {
+                let mut reached =
+                    self.discoveries.extract_if(.., |found| found.property == name && !found.is_violation);
+                reached.next().is_some()
+            } else {
+                match property.reads {
+                    Reads::Pair(_) => system.model().actors.len() > 1,
+                    Reads::Step(_) => self.progress.states > 1,
+                    Reads::Message(_) => self.progress.envelopes > 0,
+                    Reads::State(_) | Reads::One(_) | Reads::All(_) | Reads::History(_) => true,
+                }
+            };
+            if !has_data && self.discovery(name).is_none() {
+                self.unchecked.push(name);
+            }
+        }
     }
 }
 

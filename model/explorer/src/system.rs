@@ -68,6 +68,15 @@ pub trait System: Sync {
             .collect()
     }
 
+    /// Returns a `sometimes` condition for each `always` property that needs data to be of any use. The condition has the
+    /// name of that property. If it is never reached, the property is [not checked](crate::Report::unchecked).
+    fn preconditions(&self) -> Vec<Property<Self>>
+    where
+        Self: Sized,
+    {
+        Vec::new()
+    }
+
     /// Returns whether [`ActorModel::within_boundary`] can reject a state. If not, the explorer never calls it, and
     /// saves building whole states for it.
     fn has_boundary(&self) -> bool {

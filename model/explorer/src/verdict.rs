@@ -1,6 +1,6 @@
 //! Verdicts, and the files that an exploration leaves for people and for continuous integration.
 
-use std::fmt::Write as _;
+use std::fmt::{self, Write as _};
 use std::fs;
 use std::io;
 use std::path::Path;
@@ -9,7 +9,7 @@ use std::process::{ExitCode, Termination};
 use stateright::Expectation;
 
 use crate::explorer::Explorer;
-use crate::report::{Limit, PANIC, Report};
+use crate::report::{Limit, PANIC, RESTART, Report};
 use crate::system::{Discovery, System};
 
 /// Result of [`Explorer::check`]. As the result of `main`, it sets the exit code.
@@ -20,12 +20,38 @@ pub enum Verdict {
     Verified,
     /// A limit ended the exploration before it found a violation. Exit code 3.
     Incomplete,
-    /// No property is violated, but a condition that must be reachable was never reached. Exit code 15.
+    /// No property is violated, but the exploration shows less than it should: see [`Vacuity`]. Exit code 15.
     Vacuous,
     /// A property is violated. Exit code 12.
     Violated,
     /// The exploration failed. Exit code 70.
     Error,
+}
+
+/// Reason for the verdict [`Verdict::Vacuous`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Vacuity {
+    /// There is no property, or none was given any data.
+    NoProperty,
+    /// Nodes may restart, but no restart changes one.
+    IdleRestarts,
+    /// The `sometimes` property with this name was never reached.
+    Unreached(&'static str),
+}
+
+impl fmt::Display for Vacuity {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Vacuity::NoProperty => {
+                f.write_str("no property was checked: add one, for example with `Nodes::always`")
+            }
+            Vacuity::IdleRestarts => {
+                f.write_str("no restart changed a node: implement `Node::restart`, or allow no restarts")
+            }
+            Vacuity::Unreached(name) => write!(f, "never reached: {name}"),
+        }
+    }
 }
 
 impl Verdict {
@@ -86,9 +112,11 @@ impl<S: System> Explorer<'_, S> {
             let why = why.map_or(String::new(), |text| format!(": {text}"));
             println!("  {} is violated after {} steps{why}", discovery.property, discovery.path.len());
         }
-        for name in report.unreached(self.system) {
-            let when = if report.is_complete() { "never reached" } else { "not reached so far" };
-            println!("  {when}: {name}");
+        if report.is_complete() {
+            report.vacuities(self.system).iter().for_each(|vacuity| println!("  {vacuity}"));
+            report.unchecked.iter().for_each(|name| println!("  not checked, for lack of data: {name}"));
+        } else {
+            report.unreached(self.system).iter().for_each(|name| println!("  not reached so far: {name}"));
         }
         match report.save(self.system, directory) {
             Ok(files) => files.iter().for_each(|file| println!("  {}", directory.join(file).display())),
@@ -108,11 +136,21 @@ impl<S: System> Report<S> {
             Verdict::Violated
         } else if !self.is_complete() {
             Verdict::Incomplete
-        } else if self.unreached(system).is_empty() {
+        } else if self.vacuities(system).is_empty() {
             Verdict::Verified
         } else {
             Verdict::Vacuous
         }
+    }
+
+    /// Returns the reasons why the exploration shows less than it should, even if it is complete.
+    pub fn vacuities(&self, system: &S) -> Vec<Vacuity> {
+        let is_checked = |name| name != RESTART && !self.unchecked.contains(&name);
+        let has_property = system.properties().iter().any(|property| is_checked(property.name));
+        let unreached = self.unreached(system).into_iter();
+        let unreached = unreached
+            .map(|name| if name == RESTART { Vacuity::IdleRestarts } else { Vacuity::Unreached(name) });
+        (!has_property).then_some(Vacuity::NoProperty).into_iter().chain(unreached).collect()
     }
 
     /// Returns the names of the `sometimes` properties that were not reached.
@@ -149,7 +187,10 @@ impl<S: System> Report<S> {
     /// Returns the results in the format of `JUnit`, which most systems for continuous integration show.
     fn junit(&self, system: &S) -> String {
         let own = system.properties().into_iter().map(|property| (property.name, property.expectation));
-        let cases: Vec<_> = own.chain([(PANIC, Expectation::Always)]).collect();
+        // Without a failed test, continuous integration would show a search without properties as passed.
+        let lacks_property = self.vacuities(system).contains(&Vacuity::NoProperty);
+        let missing = lacks_property.then_some(("a property is checked", Expectation::Sometimes));
+        let cases: Vec<_> = own.chain([(PANIC, Expectation::Always)]).chain(missing).collect();
         let (mut failures, mut skipped, mut body) = (0, 0, String::new());
         for (name, expectation) in &cases {
             let found = self.discovery(name);
@@ -165,6 +206,10 @@ impl<S: System> Report<S> {
                 None if !self.is_complete() => {
                     skipped += 1;
                     "<skipped message=\"the exploration is incomplete\"/>".to_string()
+                }
+                None if self.unchecked.contains(name) => {
+                    skipped += 1;
+                    "<skipped message=\"not checked, for lack of data\"/>".to_string()
                 }
                 None if *expectation == Expectation::Sometimes => {
                     failures += 1;

@@ -159,7 +159,7 @@ fn a_regression_test_needs_only_the_code_under_test() {
 
 #[test]
 fn verdicts_tell_complete_explorations_from_others() {
-    let nodes = |max| Nodes::new(2, counter(false)).limit(max, |_| true);
+    let nodes = |max| Nodes::new(2, counter(false)).limit(max, |_| true).always("true", |_| true);
     let check = |nodes: &Nodes<Counter>| explore(nodes).check(directory("verdicts"));
     assert_eq!(check(&nodes(1)), Verdict::Verified);
     assert_eq!(check(&nodes(1).sometimes("two messages", |views| views.contains(&&2))), Verdict::Vacuous);

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::fmt::{self, Debug, Formatter};
 use std::hash::{Hash, Hasher};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use stateright::actor::{Actor, Id, Out, model_timeout};
@@ -165,7 +166,7 @@ pub struct NodeState<N: Node> {
     inputs: Vec<InputOf<N>>,
     /// The view as the properties of Raft read it, if they are checked.
     pub(super) raft: Option<RaftState>,
-    /// Terms that the node led and entries that it committed, to check the safety properties of Raft.
+    /// History of the node, to check the safety properties of Raft.
     pub(super) record: Record,
     /// Events that led to this state. `==` ignores them, so that nodes with equal views are equal.
     past: Past<N>,
@@ -276,23 +277,51 @@ impl<N: Node> Replay<N> {
         inputs
     }
 
-    fn state(&self, node: &N, record: &Record, past: Past<N>) -> NodeState<N> {
+    /// Returns the state of a node whose previous state was `before`.
+    fn state(&self, node: &N, before: Option<&NodeState<N>>, past: Past<N>) -> NodeState<N> {
         let view = node.view();
         let raft = self.raft.map(|raft| raft(&view));
-        let record = raft.as_ref().map_or_else(Record::default, |raft| record.after(raft));
+        let new = (&Record::default(), &RaftState::default());
+        let (record, was) =
+            before.and_then(|before| Some((&before.record, before.raft.as_ref()?))).unwrap_or(new);
+        let record = raft.as_ref().map_or_else(Record::default, |raft| record.after(was, raft));
         NodeState { inputs: self.inputs(node), key: view_key(&view), view, raft, record, past }
     }
 
-    /// Returns the state with all nodes renamed.
-    pub(super) fn renamed_state(&self, state: &NodeState<N>, by: &Permutation) -> NodeState<N> {
+    /// Returns the record of node `id` after `past`.
+    fn record(&self, id: u64, past: &Past<N>) -> Record {
+        let Some(raft) = self.raft else { return Record::default() };
+        let mut node = self.start(id).0;
+        let mut now = raft(&node.view());
+        let mut record = Record::default().after(&RaftState::default(), &now);
+        for event in past.events() {
+            node = happen(node, &event).0;
+            let before = std::mem::replace(&mut now, raft(&node.view()));
+            record = record.after(&before, &now);
+        }
+        record
+    }
+
+    /// Returns whether a restart in this state changes the node's view, sends a message, or panics.
+    pub(super) fn restart_matters(&self, id: Id, state: &NodeState<N>) -> bool {
+        let _quiet = Quiet::new();
+        let matters = || {
+            let (node, sent) = happen(self.recreate(number(id), &state.past.events()), &Event::Restart);
+            !sent.is_empty() || node.view() != state.view
+        };
+        catch_unwind(AssertUnwindSafe(matters)).unwrap_or(true)
+    }
+
+    /// Returns the state of node `id` with all nodes renamed.
+    pub(super) fn renamed_state(&self, id: Id, state: &NodeState<N>, by: &Permutation) -> NodeState<N> {
         let view = N::rename_view(&state.view, &|id| new_id(id, by));
         let raft = self.raft.map(|raft| raft(&view));
-        let both = state.raft.as_ref().zip(raft.as_ref());
-        let record = both.map_or_else(Record::default, |(old, new)| state.record.renamed(old, new));
         let rename = |of: &InputOf<N>| input::<N>(N::rename_input(&of.value, &|id| new_id(id, by)));
         let mut inputs: Vec<_> = state.inputs.iter().map(rename).collect();
         inputs.sort();
         let past = state.past.then(Step::Renaming(by.clone()));
+        // Entries can name nodes. Those that have left the view can only be renamed by repeating the past.
+        let record = self.record(new_id(number(id), by), &past);
         NodeState { inputs, key: view_key(&view), view, raft, record, past }
     }
 
@@ -300,7 +329,7 @@ impl<N: Node> Replay<N> {
         let _quiet = Quiet::new();
         let before = self.recreate(number(id), &state.past.events());
         let (node, sent) = happen(before, &event);
-        let next = self.state(&node, &state.record, state.past.then(Step::Event(event.clone())));
+        let next = self.state(&node, Some(state), state.past.then(Step::Event(event.clone())));
         send(sent, out);
         // Each possible input is modelled as a stateright timer. The timer that just fired is no longer set.
         for gone in state.inputs.iter().filter(|input| !next.inputs.contains(input)) {
@@ -340,7 +369,7 @@ impl<N: Node> Actor for Replay<N> {
     fn on_start(&self, id: Id, _: &Option<()>, out: &mut Out<Self>) -> NodeState<N> {
         let (node, sent) = self.start(number(id));
         send(sent, out);
-        let state = self.state(&node, &Record::default(), Past(None));
+        let state = self.state(&node, None, Past(None));
         let inputs = state.inputs.iter().cloned().map(Event::Input);
         inputs
             .chain(self.restarts.then_some(Event::Restart))

@@ -1,6 +1,6 @@
 //! The state that every Raft server has, on which the safety properties of any implementation are checked.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub use raftlab_viewer::stream::Role;
 use raftlab_viewer::stream::{LogEntry, ServerState};
@@ -11,13 +11,17 @@ use super::Node;
 ///
 /// [`Nodes::raft`](super::Nodes::raft) then checks, with the names of the Raft paper (Figure 3):
 ///
-/// - *Election Safety*: at most one node becomes leader in a term.
-/// - *Log Matching*: if two logs have an entry with the same index and term, they are equal up to it.
-/// - *Leader Completeness*: a leader has all entries that were committed in earlier terms.
-/// - *State Machine Safety*: no two nodes consider different entries committed at the same index. Neither does one node
-///   before and after a restart.
+/// - *Election Safety*: a term has at most one election with a winner.
+/// - *Log Matching*: if two logs ever have an entry with the same index and term, they are equal up to it.
+/// - *Leader Completeness*: a leader has all entries that were committed in earlier terms, or by itself.
+/// - *State Machine Safety*: different entries are never considered committed at the same index.
 /// - *nextIndex above matchIndex*: a leader does not send again what it knows a follower to have. A violation wastes
 ///   bandwidth, and is safe.
+///
+/// Each node is compared with the others, and with its own past, which it may have forgotten in a restart. So a sole
+/// voter that leads before its term is on disk can win that term twice: report it as a candidate until then.
+///
+/// A property is *not checked* if [`RaftState`] never has the data for it, such as [`RaftState::progress`].
 ///
 /// Two more properties report whether a leader is ever elected, and whether an entry is ever committed. Without that,
 /// the others would hold only because nothing happens.
@@ -68,12 +72,23 @@ pub struct Progress {
 /// History of a node since its first start. The node itself may have forgotten parts of it in a crash.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Record {
-    /// Terms in which the node was leader.
+    /// Term of each election that the node won.
     pub led: Vec<u64>,
     /// Entries that the node considered committed, from index 1. `None` if it had them only in a snapshot.
     pub committed: Vec<Option<Entry>>,
     /// Term of the node when it last advanced commitIndex.
     pub committed_in: u64,
+    /// Entries that the node has truncated or lost.
+    pub discarded: BTreeSet<Placed<Entry>>,
+}
+
+/// An entry, and its place in a log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) struct Placed<E> {
+    pub index: u64,
+    /// Term of the previous entry. `None` for the first one in the log.
+    pub previous_term: Option<u64>,
+    pub entry: E,
 }
 
 impl RaftState {
@@ -82,9 +97,12 @@ impl RaftState {
         self.log.get(usize::try_from(place).ok()?)
     }
 
-    /// Returns the index of the last entry.
-    pub(super) fn last(&self) -> u64 {
-        self.snapshot + self.log.len() as u64
+    fn placed(&self) -> impl Iterator<Item = Placed<&Entry>> {
+        (self.snapshot + 1..).zip(&self.log).map(|(index, entry)| Placed {
+            index,
+            previous_term: self.entry(index - 1).map(|previous| previous.term),
+            entry,
+        })
     }
 
     /// Returns the state as the viewer shows it.
@@ -125,30 +143,53 @@ impl Entry {
     }
 }
 
+impl Placed<Entry> {
+    fn borrowed(&self) -> Placed<&Entry> {
+        Placed { index: self.index, previous_term: self.previous_term, entry: &self.entry }
+    }
+}
+
+impl Placed<&Entry> {
+    /// Returns whether both have the same index and contents, and no different predecessors.
+    pub fn is_same(self, other: Placed<&Entry>) -> bool {
+        let previous_terms = self.previous_term.zip(other.previous_term);
+        (self.index, self.entry) == (other.index, other.entry) && previous_terms.is_none_or(|(a, b)| a == b)
+    }
+}
+
 impl Record {
-    /// Returns this record of led terms and committed entries, updated with the node's new state `raft`.
-    pub fn after(&self, raft: &RaftState) -> Record {
+    /// Returns the record after a step of the node from the state `before` to the state `now`.
+    pub fn after(&self, before: &RaftState, now: &RaftState) -> Record {
         let mut record = self.clone();
-        if raft.role == Role::Leader && !record.led.contains(&raft.term) {
-            record.led.push(raft.term);
+        if now.role == Role::Leader && (before.role, before.term) != (now.role, now.term) {
+            // Two wins of a term are a violation already. Counting more would make the exploration endless.
+            if self.led.iter().filter(|term| **term == now.term).count() < 2 {
+                record.led.push(now.term);
+            }
         }
-        let known = record.committed.len() as u64;
-        if raft.commit > known {
-            record.committed.extend((known + 1..=raft.commit).map(|index| raft.entry(index).cloned()));
-            record.committed_in = raft.term;
+        let commit = usize::try_from(now.commit).unwrap_or(usize::MAX);
+        if commit > record.committed.len() {
+            record.committed.resize(commit, None);
+            record.committed_in = now.term;
         }
+        for (index, entry) in (1..=now.commit).zip(&mut record.committed).filter(|(_, entry)| entry.is_none())
+        {
+            *entry = now.entry(index).cloned();
+        }
+        let not_compacted = before.placed().filter(|placed| placed.index > now.snapshot);
+        let owned = |Placed { index, previous_term, entry }| Placed {
+            index,
+            previous_term,
+            entry: Entry::clone(entry),
+        };
+        record.discarded.extend(not_compacted.map(owned));
+        record.discarded.retain(|old| !now.placed().any(|held| held.is_same(old.borrowed())));
         record
     }
 
-    /// Returns the record with all nodes renamed. `old` and `new` are the node's state before and after that.
-    pub fn renamed(&self, old: &RaftState, new: &RaftState) -> Record {
-        let mut record = self.clone();
-        for (index, entry) in (1..).zip(&mut record.committed) {
-            if entry.is_some() && old.entry(index) == entry.as_ref() {
-                *entry = new.entry(index).cloned();
-            }
-        }
-        record
+    /// Returns the entries that a node with this record has in the state `now`, and those that it has discarded.
+    pub fn ever_held<'a>(&'a self, now: &'a RaftState) -> impl Iterator<Item = Placed<&'a Entry>> {
+        now.placed().chain(self.discarded.iter().map(Placed::borrowed))
     }
 
     /// Returns the entries that the node considered committed, with their indexes.

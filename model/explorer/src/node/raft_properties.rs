@@ -3,66 +3,101 @@
 use stateright::Expectation;
 use stateright::actor::Id;
 
-use super::raft::{Entry, RaftState, Record, Role};
+use super::raft::{RaftState, Record, Role};
 use super::{Node, NodeState, Nodes};
 use crate::system::{Property, Reads};
 
-/// A node's Raft state, and its record of the terms that it led and the entries that it committed.
+/// A node's Raft state, and the record of its past.
 type Seen<'a> = (&'a RaftState, &'a Record);
+
+const ELECTION_SAFETY: &str = "Election Safety";
+const LOG_MATCHING: &str = "Log Matching";
+const LEADER_COMPLETENESS: &str = "Leader Completeness";
+const STATE_MACHINE_SAFETY: &str = "State Machine Safety";
+const NEXT_ABOVE_MATCH: &str = "nextIndex above matchIndex";
 
 fn election_safety((_, a): Seen, (_, b): Seen) -> bool {
     !a.led.iter().any(|term| b.led.contains(term))
 }
 
-fn log_matching((a, _): Seen, (b, _): Seen) -> bool {
-    let shared = a.snapshot.max(b.snapshot) + 1..=a.last().min(b.last());
-    let term = |of: &RaftState, index| of.entry(index).map(|entry| entry.term);
-    let same = shared.clone().rev().find(|&index| term(a, index) == term(b, index));
-    same.is_none_or(|same| (*shared.start()..=same).all(|index| a.entry(index) == b.entry(index)))
+fn wins_each_term_once((_, past): Seen) -> bool {
+    past.led.iter().enumerate().all(|(at, term)| !past.led[..at].contains(term))
+}
+
+/// Checks the induction step of §5.3: index and term determine an entry, and the term of the previous one.
+fn log_matching((a, a_past): Seen, (b, b_past): Seen) -> bool {
+    a_past.ever_held(a).all(|x| {
+        let mut namesakes =
+            b_past.ever_held(b).filter(|y| (x.index, x.entry.term) == (y.index, y.entry.term));
+        namesakes.all(|y| x.is_same(y))
+    })
 }
 
 fn leader_completeness((leader, _): Seen, (_, other): Seen) -> bool {
-    let has = |(index, entry)| index <= leader.snapshot || leader.entry(index) == Some(entry);
-    leader.role != Role::Leader || leader.term <= other.committed_in || other.committed().all(has)
+    leader.term <= other.committed_in || has_committed((leader, other))
 }
 
-fn state_machine_safety((state, a): Seen, (_, b): Seen) -> bool {
-    let agrees = |(index, entry): (u64, &Entry)| {
-        let other = b.committed.get(usize::try_from(index - 1).unwrap_or(usize::MAX));
-        let is_kept = index > state.commit || state.entry(index).is_none_or(|now| now == entry);
-        is_kept && other.is_none_or(|other| other.as_ref().is_none_or(|other| other == entry))
-    };
-    a.committed().all(agrees)
+/// Returns whether a leader has the committed entries of a record. Its own are earlier, whatever its term is now.
+fn has_committed((leader, record): Seen) -> bool {
+    let has = |(index, entry)| index <= leader.snapshot || leader.entry(index) == Some(entry);
+    leader.role != Role::Leader || record.committed().all(has)
+}
+
+fn state_machine_safety((_, a): Seen, (state, b): Seen) -> bool {
+    let now = (1..=state.commit).filter_map(|index| Some((index, state.entry(index)?)));
+    let mut committed = b.committed().chain(now);
+    committed.all(|(index, entry)| a.committed().all(|(at, other)| at != index || other == entry))
 }
 
 fn next_above_match(raft: &RaftState) -> bool {
     raft.role != Role::Leader || raft.progress.values().all(|progress| progress.next > progress.matched)
 }
 
-/// Returns the properties that [`Raft`](super::raft::Raft) lists.
-pub(super) fn all<N: Node>() -> Vec<Property<Nodes<N>>> {
-    fn seen<N: Node>(state: &NodeState<N>) -> Seen<'_> {
-        (state.raft.as_ref().expect("`Nodes::raft` sets how to read a view"), &state.record)
-    }
-    let pair = |name, holds: fn(Seen, Seen) -> bool| Property {
-        expectation: Expectation::Always,
-        name,
-        reads: Reads::Pair(Box::new(move |a: (Id, &NodeState<N>), b: (Id, &NodeState<N>)| {
-            holds(seen(a.1), seen(b.1))
-        })),
-    };
-    let one = |expectation, name, holds: fn(&RaftState) -> bool| Property {
-        expectation,
-        name,
-        reads: Reads::One(Box::new(move |_, state: &NodeState<N>| holds(seen(state).0))),
+/// Returns the properties that [`Raft`](super::raft::Raft) lists, for a cluster of `count` nodes.
+pub(super) fn all<N: Node>(count: usize) -> Vec<Property<Nodes<N>>> {
+    let compared = |name, with_other: fn(Seen, Seen) -> bool, with_itself: fn(Seen) -> bool| {
+        // A single node is in no pair.
+        if count == 1 {
+            return of_one(Expectation::Always, name, with_itself);
+        }
+        let holds = move |(_, a): (Id, &NodeState<N>), (_, b): (Id, &NodeState<N>)| {
+            with_itself(seen(a)) && with_other(seen(a), seen(b))
+        };
+        Property { expectation: Expectation::Always, name, reads: Reads::Pair(Box::new(holds)) }
     };
     vec![
-        pair("Election Safety", election_safety),
-        pair("Log Matching", log_matching),
-        pair("Leader Completeness", leader_completeness),
-        pair("State Machine Safety", state_machine_safety),
-        one(Expectation::Always, "nextIndex above matchIndex", next_above_match),
-        one(Expectation::Sometimes, "a leader is elected", |raft| raft.role == Role::Leader),
-        one(Expectation::Sometimes, "an entry is committed", |raft| raft.commit > 0),
+        compared(ELECTION_SAFETY, election_safety, wins_each_term_once),
+        compared(LOG_MATCHING, log_matching, |node| log_matching(node, node)),
+        compared(LEADER_COMPLETENESS, leader_completeness, has_committed),
+        compared(STATE_MACHINE_SAFETY, state_machine_safety, |node| state_machine_safety(node, node)),
+        of_one(Expectation::Always, NEXT_ABOVE_MATCH, |(raft, _)| next_above_match(raft)),
+        of_one(Expectation::Sometimes, "a leader is elected", |(raft, _)| raft.role == Role::Leader),
+        of_one(Expectation::Sometimes, "an entry is committed", |(raft, _)| raft.commit > 0),
     ]
+}
+
+/// Returns the [preconditions](crate::System::preconditions) of these properties.
+pub(super) fn preconditions<N: Node>() -> Vec<Property<Nodes<N>>> {
+    let needs = |name, data| of_one(Expectation::Sometimes, name, data);
+    vec![
+        needs(ELECTION_SAFETY, |(raft, _)| raft.role == Role::Leader),
+        needs(LOG_MATCHING, |(raft, _)| !raft.log.is_empty()),
+        needs(LEADER_COMPLETENESS, |(raft, past)| {
+            raft.role == Role::Leader && past.committed().next().is_some()
+        }),
+        needs(STATE_MACHINE_SAFETY, |(_, past)| past.committed().next().is_some()),
+        needs(NEXT_ABOVE_MATCH, |(raft, _)| raft.role == Role::Leader && !raft.progress.is_empty()),
+    ]
+}
+
+fn of_one<N: Node>(
+    expectation: Expectation,
+    name: &'static str,
+    holds: fn(Seen) -> bool,
+) -> Property<Nodes<N>> {
+    Property { expectation, name, reads: Reads::One(Box::new(move |_, state| holds(seen(state)))) }
+}
+
+fn seen<N: Node>(state: &NodeState<N>) -> Seen<'_> {
+    (state.raft.as_ref().expect("`Nodes::raft` sets how to read a view"), &state.record)
 }

@@ -59,6 +59,7 @@ impl Numbered {
             depth: self.depth,
             limit: self.limit,
             discoveries,
+            unchecked: Vec::new(),
             levels: self.levels,
             coverage: self.coverage,
             missed_states_expected: self.missed_states_expected,

@@ -47,7 +47,7 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
             if let Some(message) = failure.message() {
-                eprintln!("error: {message}");
+                eprintln!("error: {}", raftlab_units::untrusted::printable(&message));
             }
             ExitCode::from(failure.exit_code())
         }

@@ -330,7 +330,7 @@ macro_rules! codes {
 }
 
 codes! {
-    NotLeader 421 false "This server is not the leader. Send the request to the leader."
+    NotLeader 421 false "This server is not the leader. Send the request to the leader. If its address is known, the status is 307 instead: a redirect."
     Busy 503 false "Too many requests are waiting. Try again later."
     Stopping 503 false "The server is shutting down."
     Replaced 503 false "Another leader's entry replaced that of the command, which never takes effect. Send it again."

@@ -80,7 +80,8 @@ pub use self::error::{Identity, OpenError, Recovery, Torn, WriteError};
 pub use self::inspect::{Inspected, inspect};
 pub use self::recover::Record;
 use self::recover::{Last, Recovered};
-use self::segment::{FORMAT, HEADER_BYTES, Header, UNFINISHED, segment_name, segment_number, snapshot_name};
+pub use self::segment::segment_number;
+use self::segment::{FORMAT, HEADER_BYTES, Header, UNFINISHED, segment_name, snapshot_name};
 use self::spare::Spare;
 use crate::disk::{Disk, File};
 

@@ -85,8 +85,18 @@ pub fn listen(address: SocketAddr) -> io::Result<std::net::TcpListener> {
 
 fn router(app: App) -> Router {
     Router::new()
-        .route("/v1/kv", post(kv::kv))
-        .route("/v1/members", get(members::list).post(members::change))
+        .route(
+            "/v1/kv",
+            post(async |app, body| {
+                kv::kv(app, body).await.unwrap_or_else(|error| error.or_redirect("/v1/kv"))
+            }),
+        )
+        .route(
+            "/v1/members",
+            get(members::list).post(async |app, body| {
+                members::change(app, body).await.unwrap_or_else(|error| error.or_redirect("/v1/members"))
+            }),
+        )
         .route("/v1/snapshot", get(views::snapshot))
         .route("/v1/chaos", get(views::faults).post(views::inject_fault))
         .route("/status", get(views::status))
@@ -119,6 +129,20 @@ fn ok(document: &impl Serialize) -> Response {
 /// Error response to a request.
 #[derive(Debug)]
 struct ErrorResponse(Box<ErrorDocument>);
+
+impl ErrorResponse {
+    /// Returns the response to a request for `path`. If it names the leader's address, it is a redirect, which general
+    /// clients such as `curl -L` follow with the same method and body.
+    fn or_redirect(self, path: &str) -> Response {
+        // Without a scheme, a client behind a reverse proxy keeps using HTTPS.
+        match self.0.leader_http.map(|leader| format!("//{leader}{path}")) {
+            Some(leader) => {
+                (StatusCode::TEMPORARY_REDIRECT, [(header::LOCATION, leader)], self).into_response()
+            }
+            None => self.into_response(),
+        }
+    }
+}
 
 impl IntoResponse for ErrorResponse {
     fn into_response(self) -> Response {

@@ -88,7 +88,7 @@ pub fn main(arguments: impl IntoIterator<Item = std::ffi::OsString>) -> ExitCode
     match run(&flags) {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
-            eprintln!("error: {failure}");
+            eprintln!("error: {}", raftlab_units::untrusted::printable(&failure.to_string()));
             ExitCode::from(failure.exit_code())
         }
     }

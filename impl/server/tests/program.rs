@@ -177,7 +177,7 @@ fn a_cluster_serves_clients_while_leaders_are_killed() {
     let follower = (leader + 1) % 3;
     let refused = wait_for("a follower that knows its leader's port", || {
         let answer = cluster.post(follower, "/v1/kv", r#"{"op":"get","key":"count"}"#)?;
-        assert_eq!(answer.status, 421);
+        assert_eq!(answer.status, if answer.json()["leader_http"].is_null() { 421 } else { 307 });
         answer.json()["leader_http"].as_str().map(str::to_string)
     });
     assert_eq!(refused, cluster.http[leader].to_string());

@@ -1,6 +1,8 @@
 //! Durations and numbers, as people write and read them. All programs parse and [format](mod@format) them in the same way.
+//! They also share the defences against [`untrusted`] input.
 
 pub mod format;
+pub mod untrusted;
 
 use std::time::Duration;
 

@@ -1,5 +1,6 @@
 //! `ctl put`, `get`, `cas` and `del`.
 
+use raftlab_units::untrusted::printable;
 use serde::Serialize;
 
 use super::args::{CasArgs, Common, DelArgs, GetArgs, PutArgs};
@@ -46,7 +47,12 @@ pub async fn get(args: &GetArgs, common: &Common, output: &Output) -> Result<(),
     let (key, text) = (args.key.as_str(), value.clone());
     match text {
         _ if output.is_json() => output.json("raftlab-get/1", ValueDocument { key, value, revision }),
-        Some(text) => output.bytes(format!("{text}\n").as_bytes()),
+        Some(text) => {
+            if printable(&text) != text {
+                output.note("control characters are shown as \\uXXXX; `-w json` gives the exact value");
+            }
+            output.bytes(format!("{text}\n").as_bytes())
+        }
         None => {
             output.note(&format!("key `{key}` does not exist"));
             Ok(())

@@ -3,6 +3,7 @@
 use std::io::Write;
 
 use comfy_table::{ContentArrangement, Table, presets};
+use raftlab_units::untrusted::printable;
 use serde::Serialize;
 
 use super::args::WriteOut;
@@ -73,17 +74,20 @@ impl Output {
         self.bytes(format!("{text}\n").as_bytes())
     }
 
-    /// Prints bytes on stdout.
+    /// Prints text on stdout. It may come from other clients or from a damaged log, so control characters are escaped.
     #[expect(clippy::unused_self, reason = "all output goes through this type")]
     pub fn bytes(&self, bytes: &[u8]) -> Result<(), Failure> {
-        let mut stdout = std::io::stdout().lock();
-        stdout.write_all(bytes).and_then(|()| stdout.flush()).map_err(Failure::io("cannot print the result"))
+        let (text, mut stdout) = (printable(&String::from_utf8_lossy(bytes)), std::io::stdout().lock());
+        stdout
+            .write_all(text.as_bytes())
+            .and_then(|()| stdout.flush())
+            .map_err(Failure::io("cannot print the result"))
     }
 
     /// Prints a note on stderr, unless `--quiet` is given.
     pub fn note(&self, text: &str) {
         if !self.is_quiet {
-            eprintln!("{text}");
+            eprintln!("{}", printable(text));
         }
     }
 }

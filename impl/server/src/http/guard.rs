@@ -10,10 +10,10 @@ use std::sync::Arc;
 
 use axum::extract::{Request, State};
 use axum::http::HeaderMap;
-use axum::http::uri::Authority;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use raftlab_node::api::Code;
+use raftlab_units::untrusted::{Foreign, foreign};
 
 use super::error_response;
 
@@ -36,35 +36,12 @@ impl Access {
     pub fn refuses(&self, headers: &HeaderMap) -> Option<String> {
         // A value that is not text never equals an allowed one.
         let value = |name: &str| headers.get(name).map(|value| value.to_str().unwrap_or_default());
-        let host = value("host");
-        if let Some(host) = host.filter(|host| !self.serves(host)) {
-            return Some(format!(
-                "unknown host name `{}`: use the server's IP address, or add the name to --host-whitelist",
-                host.split(':').next().unwrap_or_default()
-            ));
-        }
-        let is_foreign = |origin: &str| {
-            let own = origin.split_once("://").map(|(_, own)| own);
-            own.is_none_or(|own| !host.is_some_and(|host| host.eq_ignore_ascii_case(own)))
-        };
-        let is_cross_site = |site: &str| !["same-origin", "none"].contains(&site);
-        let is_from_elsewhere =
-            value("origin").is_some_and(is_foreign) || value("sec-fetch-site").is_some_and(is_cross_site);
-        is_from_elsewhere.then(|| "requests from web pages of other sites are refused".into())
-    }
-
-    /// Returns whether `host`, with or without a port, names this server.
-    ///
-    /// A web page can make its own host name resolve to any address (DNS rebinding), so only names that no page
-    /// controls are accepted.
-    fn serves(&self, host: &str) -> bool {
-        let Ok(authority) = host.parse::<Authority>() else { return false };
-        let name = authority.host();
-        let address = name.trim_start_matches('[').trim_end_matches(']');
-        let is_name = |allowed: &str| allowed.eq_ignore_ascii_case(name);
-        address.parse::<IpAddr>().is_ok()
-            || is_name("localhost")
-            || self.hosts.iter().any(|host| is_name(host))
+        foreign(value, &self.hosts).map(|foreign| match foreign {
+            Foreign::Host(name) => format!(
+                "unknown host name `{name}`: use the server's IP address, or add the name to --host-whitelist"
+            ),
+            Foreign::Site => "requests from web pages of other sites are refused".into(),
+        })
     }
 }
 

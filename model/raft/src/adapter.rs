@@ -7,7 +7,6 @@ use std::borrow::Cow;
 use std::convert::Infallible;
 use std::fmt;
 use std::ops::RangeInclusive;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use raftlab_core::{
@@ -19,6 +18,7 @@ use stateright::actor::{Actor, Id, Out, model_timeout};
 use crate::bounds::{Bounds, Disk};
 use crate::event::{Event, Fault, Label, Reconfiguration, Tick};
 use crate::host_bug::{self, HostBug};
+use crate::panics::{catch_panic, panic_message};
 use crate::property::{self, CoreStep, Property};
 use crate::server::{Clock, Ghosts, Server, StepViolation};
 use crate::snapshot;
@@ -141,7 +141,7 @@ impl ServerActor {
         }
         let server = before.clone();
         let mut step = Step { actor: self, server, done: StepOutput::default(), parts: 0, broken: None };
-        let outcome = catch_unwind(AssertUnwindSafe(|| step.handle(event)));
+        let outcome = catch_panic(|| step.handle(event));
         let Step { mut server, done, broken, .. } = step;
         server.note_committed();
         server.ghosts.has_unsent = has_unsent(before, event, &server.raft, &done);
@@ -149,7 +149,7 @@ impl ServerActor {
             server.note_commit(before.raft.commit(), &self.initial_voters);
         }
         if let Err(panic) = outcome {
-            let why = property::panic_message(&*panic);
+            let why = panic_message(&*panic);
             server = Server {
                 violation: Some(StepViolation { property: property::NO_PANIC, why }),
                 ..before.clone()
@@ -185,7 +185,10 @@ impl ServerActor {
     /// rounds of heartbeats for each cause.
     fn endless_growth(&self, server: &Server, event: &Event) -> Option<StepViolation> {
         let (raft, bounds) = (&server.raft, &self.bounds);
-        let rounds = 2 * u64::from(1 + bounds.max_reads + bounds.max_heartbeats + bounds.max_retries);
+        let rounds = 2 * [1, bounds.max_reads, bounds.max_heartbeats, bounds.max_retries]
+            .map(u64::from)
+            .iter()
+            .sum::<u64>();
         let sizes = [
             ("term", raft.term().0, bounds.max_term + 1),
             ("log", raft.log().last().index.0, bounds.max_index().0 + bounds.max_term),

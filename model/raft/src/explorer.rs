@@ -28,7 +28,7 @@ impl System for RaftModel {
     fn properties(&self) -> Vec<Explored<RaftModel>> {
         self.setup
             .judged()
-            .map(explored)
+            .map(|property| explored(property, self.inner.actors.len()))
             .chain(self.setup.witnesses.iter().map(|own| witnessed(own)))
             .collect()
     }
@@ -117,9 +117,12 @@ impl RaftModel {
 
 /// Returns a property in the explorer's form. Step properties were checked when the step was taken, and the result is
 /// stored in the server.
-fn explored(own: &'static Property) -> Explored<RaftModel> {
+fn explored(own: &'static Property, servers: usize) -> Explored<RaftModel> {
     let reads = match own.check {
         Check::One(judge) => Reads::One(Box::new(move |_, server: &Server| judge(server.observed()).is_ok())),
+        Check::Pair(judge) if servers == 1 => Reads::One(Box::new(move |_, server: &Server| {
+            judge(server.observed(), server.observed()).is_ok()
+        })),
         Check::Pair(judge) => Reads::Pair(Box::new(move |(_, a): (Id, &Server), (_, b): (Id, &Server)| {
             judge(a.observed(), b.observed()).is_ok()
         })),

@@ -58,6 +58,7 @@ mod event;
 mod explorer;
 mod host_bug;
 mod meters;
+mod panics;
 mod property;
 mod server;
 mod snapshot;
@@ -73,9 +74,10 @@ pub use dead::{is_dead, is_sound_for as dead_is_sound_for};
 pub use event::{Action, Event, Fault, Label, Reconfiguration, Sent, Tick};
 pub use host_bug::{HostBug, replaces};
 pub use meters::{Counters, Kind};
+pub use panics::{catch_panic, panic_message};
 pub use property::{
     COMPACTION, COUNT, Check, CoreStep, LIVENESS, MEMBERSHIP, NO_GROWTH, NO_PANIC, PROPERTIES, Phase,
-    Property, SESSIONS, Schedule, Verdict, panic_message,
+    Property, SESSIONS, Schedule, Verdict,
 };
 pub use server::{AppliedHistory, Clock, CommitQuorum, Ghosts, Observed, Server, StaleRead, StepViolation};
 pub use snapshot::{ENTRY_BYTES, decode as decode_state, encode as encode_state};

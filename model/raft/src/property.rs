@@ -9,8 +9,6 @@ mod membership;
 mod safety;
 mod sessions;
 
-use std::any::Any;
-
 pub use self::interface::CoreStep;
 pub(crate) use self::interface::{broken_interface, unanswered};
 pub use self::liveness::{LIVENESS, Phase, Schedule};
@@ -37,7 +35,7 @@ pub struct Property {
 pub enum Check {
     /// Reads one server at a time.
     One(fn(Observed) -> Verdict),
-    /// Reads every pair of different servers, in both orders.
+    /// Reads every pair of different servers, in both orders. The only server of a cluster is paired with itself.
     Pair(fn(Observed, Observed) -> Verdict),
     /// Reads all servers at once.
     All(fn(&[Observed]) -> Verdict),
@@ -300,7 +298,7 @@ impl Property {
         match self.check {
             Check::One(judge) => servers.iter().try_for_each(|server| judge(server.observed())),
             Check::Pair(judge) => servers.iter().try_for_each(|a| {
-                let others = servers.iter().filter(|b| b.raft.id() != a.raft.id());
+                let others = servers.iter().filter(|b| b.raft.id() != a.raft.id() || servers.len() == 1);
                 others.into_iter().try_for_each(|b| judge(a.observed(), b.observed()))
             }),
             Check::Liveness(schedule) => schedule.holds(servers),
@@ -341,11 +339,4 @@ pub(crate) fn broken_step(
         let verdict = property.holds_of_step(before.observed(), after.observed(), restarted);
         verdict.err().map(|why| StepViolation { property: property.name, why })
     })
-}
-
-/// Returns the message of a panic.
-pub fn panic_message(panic: &(dyn Any + Send)) -> String {
-    let text =
-        panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied());
-    text.unwrap_or("panic without a message").to_string()
 }

@@ -1,7 +1,7 @@
 //! Audit of dead messages: delivering one must change nothing, now and in every later state, and removing them must
 //! not remove any state of the servers.
 
-use crate::{quiet, share};
+use crate::share;
 
 use std::collections::{BTreeSet, HashSet, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -244,7 +244,6 @@ fn weakenings() -> impl Iterator<Item = Weakening> {
 }
 
 fn audit_weakened(weakening: Weakening) -> Result<(), String> {
-    quiet::silence_core_panics();
     for bounds in WEAKENED {
         let mut audit = Audit::new(bounds, Some(weakening));
         audit

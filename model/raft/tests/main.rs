@@ -5,7 +5,6 @@ mod chunks;
 mod dead;
 mod forged_messages;
 mod properties;
-mod quiet;
 mod quorum;
 mod sessions;
 mod share;

@@ -3,8 +3,6 @@
 //!
 //! Properties that read only states are also tested on servers made by hand, one valid set and one invalid set each.
 
-use crate::quiet;
-
 use std::collections::{HashSet, VecDeque};
 
 use raftlab_core::{
@@ -25,7 +23,6 @@ fn property(name: &str) -> &'static Property {
 
 /// Searches for a violation, breadth first. Returns the number of states visited, and the explanation.
 fn violation(setup: Setup) -> Option<(usize, String)> {
-    quiet::silence_core_panics();
     let property = setup.focus.expect("the setup names one property");
     let model = RaftModel::new(setup);
     let mut seen = HashSet::from([model.initial()]);
@@ -223,6 +220,14 @@ fn a_leader_must_have_entries_committed_in_earlier_terms() {
     accepts_and_rejects("Leader Completeness", &[complete, n2.clone()], &[short, n2]);
 }
 
+#[test]
+fn a_leader_must_have_the_entries_that_it_committed_before_a_crash() {
+    let remembers = |log: &[u64]| applied(elected(&server(1, 1, log), 3), &[1, 1], 1);
+    let (complete, short, idle) = (remembers(&[1, 1]), remembers(&[1]), server(2, 0, &[]));
+    accepts_and_rejects("Leader Completeness", &[complete.clone(), idle.clone()], &[short.clone(), idle]);
+    accepts_and_rejects("Leader Completeness", &[complete], &[short]);
+}
+
 /// The term in which a server learned of the commit counts, not its current term.
 #[test]
 fn the_term_of_the_commit_counts() {
@@ -337,7 +342,6 @@ fn a_stored_violation_belongs_to_one_property() {
 
 #[test]
 fn a_panic_of_the_core_is_reported_with_its_message() {
-    quiet::silence_core_panics();
     let weakening = Weakening::Rule(Rule::OnlyLeaderAppends);
     let actor = ServerActor::new(NodeId(1), &Bounds::default(), Some(weakening), None);
     let (after, done) = actor.react(&actor.start(), &Event::Tick(Tick::Propose));
@@ -345,6 +349,29 @@ fn a_panic_of_the_core_is_reported_with_its_message() {
     assert!(why.contains("does not continue"), "{why}");
     assert_eq!(done, raftlab_model::StepOutput::default(), "a step that panics has no output");
     assert_eq!(property(NO_PANIC).holds(&[&actor.start()]), Ok(()));
+}
+
+#[test]
+#[ignore = "the next test runs it, and reads its output"]
+fn the_core_panics_with_and_without_the_model() {
+    let actor =
+        ServerActor::new(NodeId(1), &Bounds::default(), Some(Weakening::Rule(Rule::OnlyLeaderAppends)), None);
+    actor.react(&actor.start(), &Event::Tick(Tick::Propose));
+    drop(
+        actor
+            .start()
+            .raft
+            .step(raftlab_core::Time(0), raftlab_core::Input::Propose(raftlab_core::Command::new(b"x"))),
+    );
+}
+
+#[test]
+fn only_a_panic_that_is_reported_otherwise_is_not_printed() {
+    let mut test = std::process::Command::new(std::env::current_exe().expect("this program"));
+    let output =
+        test.args(["--ignored", "--nocapture", "with_and_without_the_model"]).output().expect("it runs");
+    let printed = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(printed.matches("panicked at").count(), 1, "{printed}");
 }
 
 /// Another step would clear the violation.

@@ -4,7 +4,7 @@
 //! The audit does not rely on the search that uses the reduction. It takes steps with the servers' own code, renames
 //! whole worlds, and finds orbits by trying every permutation.
 
-use crate::{quiet, share};
+use crate::share;
 
 use std::collections::{BTreeSet, HashSet, VecDeque};
 use std::convert::Infallible;
@@ -370,7 +370,6 @@ fn weakenings() -> impl Iterator<Item = Weakening> {
 /// Audits every weakened world, and returns the properties that were violated. If `focus` is given, other step
 /// properties are not checked.
 fn audit_weakened(focus: Option<&'static Property>) -> BTreeSet<&'static str> {
-    quiet::silence_core_panics();
     let mut violated = BTreeSet::new();
     for weakening in
         share::tenth(weakenings().map(Some).filter(|weakening| symmetry_is_sound_for(*weakening)))

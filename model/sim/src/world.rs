@@ -48,6 +48,7 @@ pub struct World {
     watch: Box<dyn WorldObserver>,
     fingerprint: DefaultHasher,
     events: u64,
+    events_max: u64,
 }
 
 /// An event in the queue.
@@ -91,6 +92,7 @@ impl World {
             watch,
             fingerprint: DefaultHasher::new(),
             events: 0,
+            events_max: u64::MAX,
         }
     }
 
@@ -134,6 +136,11 @@ impl World {
     /// Returns the number of simulated events so far, such as arriving datagrams and firing timers.
     pub fn events(&self) -> u64 {
         self.events
+    }
+
+    /// Limits the number of [events](World::events). After that many, the world stands still.
+    pub fn limit_events(&mut self, max: u64) {
+        self.events_max = max;
     }
 
     /// Returns a hash of everything that has happened, and of the state of every server.
@@ -243,14 +250,17 @@ impl World {
 
     /// Runs until a client's request ends, and returns that request. Returns `None` if none ends by the time `until`.
     pub fn run(&mut self, until: Time) -> Option<FinishedRequest> {
-        while let Some((at, event)) = self.queue.pop(until) {
+        while self.events < self.events_max {
+            let Some((at, event)) = self.queue.pop(until) else {
+                self.set_now(until);
+                break;
+            };
             self.set_now(at);
             self.events += 1;
             if let Some(answered) = self.handle(event) {
                 return Some(answered);
             }
         }
-        self.set_now(until);
         None
     }
 

@@ -3,7 +3,6 @@
 use std::cell::RefCell;
 use std::collections::{BTreeSet, HashSet};
 use std::convert::Infallible;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use raftlab_core::{
@@ -12,7 +11,8 @@ use raftlab_core::{
 };
 
 use super::membership::members_below;
-use super::{Check, PROPERTIES, Property, Verdict, panic_message};
+use super::{Check, PROPERTIES, Property, Verdict};
+use crate::panics::{catch_panic, panic_message};
 use crate::server::{Observed, StepViolation};
 
 /// One step of the core, as its host sees it.
@@ -269,7 +269,7 @@ fn ignores_impossible(raft: &Raft) -> Verdict {
     for (at, body) in impossible(raft).into_iter().enumerate() {
         let message = |body| Message { term: raft.term(), body };
         let input = Input::Receive { from: NodeId(0), message: message(body) };
-        let why = match catch_unwind(AssertUnwindSafe(|| drop(after.step(Time(0), input)))) {
+        let why = match catch_panic(|| drop(after.step(Time(0), input))) {
             Ok(()) if after == *raft => continue,
             Ok(()) => format!("and becomes {after}"),
             Err(panic) => format!("but panics: {}", panic_message(&*panic)),

@@ -16,7 +16,7 @@ fn position(index: Index, beyond: Index) -> usize {
 }
 
 pub fn election_safety(a: Observed, b: Observed) -> Verdict {
-    let shared = a.ghosts.led_terms.iter().find(|term| b.ghosts.led_terms.contains(term));
+    let shared = a.ghosts.led_terms.iter().find(|term| a.id() != b.id() && b.ghosts.led_terms.contains(term));
     shared.map_or(Ok(()), |term| Err(format!("{} and {} both led term {term}", a.id(), b.id())))
 }
 
@@ -51,10 +51,16 @@ pub fn log_matching(a: Observed, b: Observed) -> Verdict {
 }
 
 pub fn leader_completeness(leader: Observed, server: Observed) -> Verdict {
-    let term = leader.raft.term();
     if !leader.raft.is_leader() {
         return Ok(());
     }
+    // An entry may be known as committed only to the leader itself, from before a crash.
+    has_committed(leader, server).and_then(|()| has_committed(leader, leader))
+}
+
+/// Checks that `leader` has the entries that `server` considered committed in earlier terms.
+fn has_committed(leader: Observed, server: Observed) -> Verdict {
+    let term = leader.raft.term();
     let mut older = server.committed().filter(|(_, committed_in)| *committed_in < term);
     let held = leader.entries();
     let has = |entry: &Entry| held.get(position(entry.id.index, leader.after)) == Some(entry);

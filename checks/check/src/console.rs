@@ -1,16 +1,18 @@
 //! Console output: results on stdout, progress on stderr. Progress is a status line on a terminal, and one line every
 //! few seconds elsewhere.
+//!
+//! Text may come from traces, scenarios and logs of other people. So all of it is printed through [`for_terminal`].
 
-use std::cell::Cell;
 use std::fmt::Write as _;
+use std::hash::{BuildHasher, RandomState};
 use std::io::IsTerminal;
-use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Mutex;
+use std::sync::{LazyLock, Mutex};
 use std::time::{Duration, Instant};
 
 use comfy_table::{ContentArrangement, Table, presets};
 use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
 use raftlab_units::format::{grouped, size};
+use raftlab_units::untrusted::printable;
 use tracing_subscriber::Layer;
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::layer::SubscriberExt;
@@ -41,6 +43,14 @@ pub struct Line<'a> {
 /// Minimum time between two progress lines if stderr is not a terminal.
 const EVERY: Duration = Duration::from_secs(5);
 
+/// Start of a color code until it is printed. It is random, so that no input can contain it.
+static COLOR: LazyLock<String> = LazyLock::new(|| format!("\u{1b}{:016x}", RandomState::new().hash_one(())));
+
+/// Returns `text` with the colors of [`Console`], and with all other control characters made visible.
+pub fn for_terminal(text: &str) -> String {
+    text.split(COLOR.as_str()).map(printable).collect::<Vec<_>>().join("\u{1b}")
+}
+
 impl Console {
     /// Creates a console with the given flags and the environment.
     pub fn new(common: &Common) -> Console {
@@ -57,19 +67,20 @@ impl Console {
 
     /// Starts the progress line of a search. `has_details` adds speed, depth and memory.
     pub fn line(&self, name: &str, has_details: bool) -> Line<'_> {
+        let name = printable(name);
         let style = ProgressStyle::with_template("{spinner} {prefix} {msg}")
             .unwrap_or_else(|_| ProgressStyle::default_spinner());
         let bar = self.bars.as_ref().map(|bars| bars.add(ProgressBar::new_spinner().with_style(style)));
         if let Some(bar) = &bar {
-            bar.set_prefix(name.to_string());
+            bar.set_prefix(name.clone());
         }
-        Line { console: self, name: name.to_string(), has_details, bar, said: Mutex::new(Instant::now()) }
+        Line { console: self, name, has_details, bar, said: Mutex::new(Instant::now()) }
     }
 
     /// Prints a note on stderr, unless `--quiet` is given.
     pub fn note(&self, text: &str) {
         if !self.quiet {
-            let text = fit(text);
+            let text = for_terminal(&fit(text));
             match &self.bars {
                 Some(bars) => bars.suspend(|| eprintln!("{text}")),
                 None => eprintln!("{text}"),
@@ -101,14 +112,15 @@ impl Console {
     }
 
     fn paint(&self, color: u8, text: &str) -> String {
-        if self.color { format!("\u{1b}[{color}m{text}\u{1b}[0m") } else { text.to_string() }
+        let escape = COLOR.as_str();
+        if self.color { format!("{escape}[{color}m{text}{escape}[0m") } else { text.to_string() }
     }
 }
 
 /// Writes to stdout. Ends the program quietly if the reader is gone, as with `| head`.
 fn print_through(text: &str) {
     use std::io::Write;
-    if std::io::stdout().lock().write_all(text.as_bytes()).is_err() {
+    if std::io::stdout().lock().write_all(for_terminal(text).as_bytes()).is_err() {
         std::process::exit(0);
     }
 }
@@ -158,35 +170,6 @@ pub fn describe(progress: &Progress) -> String {
     )
 }
 
-thread_local! {
-    /// True if a panic of this thread will be caught and reported, so that it need not be printed.
-    static IS_QUIET: Cell<bool> = const { Cell::new(false) };
-}
-
-/// Calls a function and catches its panic. After a call of [`silence_model_panics`], such a panic is not printed.
-///
-/// # Errors
-///
-/// Returns the panic's payload if the function panics.
-pub fn catch_panic<T>(what: impl FnOnce() -> T) -> std::thread::Result<T> {
-    IS_QUIET.set(true);
-    let done = catch_unwind(AssertUnwindSafe(what));
-    IS_QUIET.set(false);
-    done
-}
-
-/// Stops the printing of panics that are reported in another way: those of the Raft core, which count as violated
-/// properties, and those that [`catch_panic`] catches.
-pub fn silence_model_panics() {
-    let print = std::panic::take_hook();
-    std::panic::set_hook(Box::new(move |panic| {
-        let in_the_core = panic.location().is_some_and(|at| at.file().contains("impl/core"));
-        if !in_the_core && !IS_QUIET.get() {
-            print(panic);
-        }
-    }));
-}
-
 /// Writes log messages to stderr, as selected with `RUST_LOG`, `-v` or `-vv`.
 pub fn log_to_stderr(common: &Common) {
     let default = ["off", "info", "debug"][usize::from(common.verbose.min(2))];
@@ -220,7 +203,7 @@ pub fn fit(text: &str) -> String {
 
 /// Prints an error on stderr. In a pipe, it stays on one line.
 pub fn print_error(message: &str) {
-    let text = format!("error: {message}");
+    let text = for_terminal(&format!("error: {message}"));
     eprintln!("{}", if known_width().is_some() { fit(&text) } else { text });
 }
 

@@ -569,3 +569,35 @@ fn lists_completions_and_manual_are_printed() {
     assert!(stdout(&check("lists", &["completions", "bash"])).contains("complete"));
     assert!(stdout(&check("lists", &["man"])).contains(".TH check"));
 }
+
+#[test]
+fn a_trace_cannot_control_the_terminal_and_colors_still_work() {
+    let trace = fs::read_to_string(TRACE).expect("a trace");
+    for hostile in [
+        trace.replacen("# ", "# \u{1b}[2J\u{9b}\u{202e}\u{1b}[31m", 1),
+        trace.replace("> timeout n1", "> \u{1b}[2J\u{9b}"),
+    ] {
+        fs::write(scratch("escapes").join("a.trace"), hostile).expect("a file");
+        let output = check("escapes", &["replay", "a.trace", "--color", "always"]);
+        let text = stdout(&output) + &stderr(&output);
+        assert_eq!(text.contains("\u{1b}[32m"), exit(&output) == 0, "{text:?}");
+        let rest = text.replace("\u{1b}[32m", "").replace("\u{1b}[0m", "");
+        assert!(rest.contains("[2J") && !rest.contains(['\u{1b}', '\u{9b}', '\u{202e}']), "{text:?}");
+    }
+}
+
+#[test]
+fn the_explorer_refuses_a_foreign_host() {
+    use std::io::{BufRead, BufReader, Write};
+    let args = ["explore", "election", "--addr", "127.0.0.1:0"];
+    let mut explorer = crate::check().args(args).stdout(Stdio::piped()).spawn().expect("check runs");
+    let mut lines = BufReader::new(explorer.stdout.take().expect("stdout")).lines().map_while(Result::ok);
+    let address = lines.find_map(|line| Some(line.split_once("http://")?.1.split('/').next()?.to_string()));
+    let statuses = ["localhost", "evil.example"].map(|host| {
+        let mut server = std::net::TcpStream::connect(address.as_ref()?).ok()?;
+        write!(server, "GET /.status HTTP/1.0\r\nHost: {host}\r\n\r\n").ok()?;
+        BufReader::new(server).lines().next()?.ok()?.split(' ').nth(1)?.parse().ok()
+    });
+    explorer.kill().and_then(|()| explorer.wait()).expect("it ends");
+    assert_eq!(statuses, [Some(200), Some(403)]);
+}

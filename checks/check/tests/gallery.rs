@@ -25,7 +25,6 @@ fn traces() -> Vec<(String, Trace)> {
 
 #[test]
 fn every_trace_replays_line_by_line() {
-    raftlab_check::console::silence_model_panics();
     for (name, trace) in traces() {
         let story = trace.replay().unwrap_or_else(|error| panic!("{name}: {error}"));
         assert_eq!(story.steps.len(), trace.steps.len());
@@ -82,7 +81,6 @@ fn every_entry_matches_its_trace() {
 /// Another property may be violated before the one that the entry names.
 #[test]
 fn every_trace_names_the_first_violation() {
-    raftlab_check::console::silence_model_panics();
     let mut wrong = Vec::new();
     for (name, trace) in traces() {
         let counterexample = gallery::named(&name).expect("an entry");

@@ -3,6 +3,7 @@
 //! A session is the text of a [scenario](crate::scenario), and nothing else: each click adds a line. The server plays the
 //! whole text in the simulator and returns the events. The simulator is deterministic, so the events before the new line
 //! stay the same. To act in the past, the page cuts the text there. `lab run` repeats a saved session.
+//! Each request with a scenario is a [job], which has limits.
 //!
 //! | request | response |
 //! |---|---|
@@ -17,14 +18,16 @@
 
 pub mod catalogue;
 mod code;
+pub mod job;
 pub mod search;
 pub mod session;
 mod snapshots;
 
+use std::collections::VecDeque;
 use std::net::{AddrParseError, Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use axum::extract::{Extension, Json, Path as Name, Query, State};
 use axum::http::{StatusCode, header};
@@ -40,7 +43,9 @@ use raftlab_server::http::guard::{self, Access};
 use serde::{Deserialize, Serialize};
 use tokio::sync::Semaphore;
 
-use self::session::{Operation, PlayedStep, Purpose, Session};
+use self::job::{Job, Worker};
+use self::session::{Operation, PlayedStep};
+use crate::cluster::lock::lock;
 use crate::report;
 
 const PAGE: &str = include_str!("serve/index.html");
@@ -55,6 +60,12 @@ const SCRIPTS: [(&str, &str); 5] = [
 
 /// Maximum length of a request in bytes.
 const SCENARIO_BYTES_MAX: usize = 64 << 10;
+
+/// Maximum number of Explorers. Each is a process, and a new one replaces the oldest.
+const EXPLORERS_MAX: usize = 8;
+
+/// The Explorers that run, oldest first, each with its request and the response, which is its port.
+static EXPLORERS: Mutex<VecDeque<(Break, Vec<u8>, Worker)>> = Mutex::new(VecDeque::new());
 
 /// Arguments of `lab serve`.
 #[derive(Clone, Debug, Args)]
@@ -83,9 +94,24 @@ pub struct Refused {
     /// Number of the scenario's line that is wrong, from 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     line: Option<usize>,
+    /// Limit that the request has exceeded, if that is the reason.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    limit: Option<Limit>,
 }
 
-#[derive(Debug, Deserialize)]
+/// A resource of which a request may use only so much.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+enum Limit {
+    /// Steps of the simulator.
+    Steps,
+    /// Memory, and temporary files.
+    Memory,
+    /// Real time.
+    Time,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
 struct Play {
     scenario: String,
     /// Number of events that the page has already.
@@ -109,7 +135,7 @@ struct Played {
     end: u64,
 }
 
-#[derive(Debug, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct Break {
     scenario: String,
     rule: String,
@@ -185,10 +211,17 @@ fn router(access: Arc<Access>) -> axum::Router {
         )
         .route("/api/counterexamples/{name}", get(counterexample))
         .route("/api/runs/{name}", get(run))
-        .route("/api/run", post(play))
+        .route("/api/run", post(async |State(slots), Json(request)| answer(slots, Job::Play(request)).await))
         .route("/api/page", post(page))
-        .route("/api/break", post(break_cluster).with_state(searches))
-        .route("/api/follow", post(follow))
+        .route(
+            "/api/break",
+            post(async |State(slots), Json(request)| answer(slots, Job::Break(request)).await)
+                .with_state(searches),
+        )
+        .route(
+            "/api/follow",
+            post(async |State(slots), Json(request)| answer(slots, Job::Follow(request)).await),
+        )
         .route("/api/explorer", post(explorer))
         .layer(middleware::from_fn_with_state(access, guard::check))
         .layer(axum::extract::DefaultBodyLimit::max(SCENARIO_BYTES_MAX))
@@ -213,7 +246,7 @@ fn script(all: &[(&str, &'static str)], name: &str) -> Response {
     }
 }
 
-/// Computes a response on a thread of its own, as soon as a slot is free.
+/// Computes a response on a thread of its own, as soon as a slot is free. It has no limits, so it is not for scenarios.
 async fn compute<T: Send + 'static>(
     slots: Slots,
     work: impl FnOnce() -> Result<T, Refused> + Send + 'static,
@@ -221,43 +254,38 @@ async fn compute<T: Send + 'static>(
     let slot = slots.acquire_owned().await;
     // The thread holds the semaphore permit, because it keeps working even if the browser cancels the request.
     let done = tokio::task::spawn_blocking(move || (work(), slot).0).await;
-    done.unwrap_or_else(|error| Err(Refused { error: error.to_string(), line: None }))
+    done.unwrap_or_else(|error| Err(Refused::new(error.to_string())))
 }
 
-async fn play(State(slots): State<Slots>, Json(request): Json<Play>) -> Result<Response, Refused> {
-    let work = move || {
-        let Session { mut stream, lines, operations, end, all_events_from: detail, .. } =
-            session::play(&request.scenario, Purpose::Stage)?;
-        let events_from = if detail == request.detail { request.known.min(stream.events.len()) } else { 0 };
-        stream.events.drain(..events_from);
-        // Serialize here, not with `Json`: this reuses the viewer's code, which is optimized even in debug builds.
-        let json = serde_json::to_string(&Played { stream, events_from, detail, lines, operations, end });
-        Ok(text("application/json", json.map_err(|error| Failure::internal(error.to_string()))?))
-    };
-    compute(slots, work).await
+/// Responds with the result of a job.
+async fn answer(slots: Slots, job: Job) -> Result<Response, Refused> {
+    Ok(text("application/json", job::run(&slots, &job).await?.0))
 }
 
-async fn page(State(slots): State<Slots>, Json(request): Json<Play>) -> Result<Html<String>, Refused> {
-    let session = compute(slots, move || session::play(&request.scenario, Purpose::Report)).await?;
-    Ok(Html(viewer::page(&session.stream)))
+async fn page(State(slots): State<Slots>, Json(request): Json<Play>) -> Result<Response, Refused> {
+    let (json, _) = job::run(&slots, &Job::Page(request)).await?;
+    // Any other result than a string is a refusal.
+    Ok(serde_json::from_slice::<String>(&json)
+        .map_or_else(|_| text("application/json", json), |page| text("text/html", page)))
 }
 
-async fn break_cluster(
-    State(slots): State<Slots>,
-    Json(request): Json<Break>,
-) -> Result<Json<search::SearchResult>, Refused> {
-    compute(slots, move || search::from(&request.scenario, &request.rule)).await.map(Json)
-}
-
-async fn follow(
-    State(slots): State<Slots>,
-    Json(request): Json<Break>,
-) -> Result<Json<search::Execution>, Refused> {
-    compute(slots, move || search::follow(&request.scenario, &request.rule, &request.path)).await.map(Json)
-}
-
-async fn explorer(State(slots): State<Slots>, Json(request): Json<Break>) -> Result<Json<u16>, Refused> {
-    compute(slots, move || search::explorer(&request.scenario, &request.rule)).await.map(Json)
+async fn explorer(State(slots): State<Slots>, Json(request): Json<Break>) -> Result<Response, Refused> {
+    {
+        let mut running = lock(&EXPLORERS);
+        running.retain_mut(|(.., worker)| worker.is_running());
+        if let Some((_, port, _)) = running.iter().find(|(known, ..)| *known == request) {
+            return Ok(text("application/json", port.clone()));
+        }
+    }
+    let (json, worker) = job::run(&slots, &Job::Explorer(request.clone())).await?;
+    if serde_json::from_slice::<u16>(&json).is_ok() {
+        let mut running = lock(&EXPLORERS);
+        if running.len() == EXPLORERS_MAX {
+            running.pop_front();
+        }
+        running.push_back((request, json.clone(), worker));
+    }
+    Ok(text("application/json", json))
 }
 
 async fn counterexample(
@@ -299,9 +327,26 @@ struct Known {
     known: usize,
 }
 
+impl Refused {
+    fn new(error: String) -> Refused {
+        Refused { error, line: None, limit: None }
+    }
+
+    fn exceeds(limit: Limit) -> Refused {
+        let what = match limit {
+            Limit::Steps => "is too long",
+            Limit::Memory => "needs too much memory",
+            Limit::Time => "takes too much time",
+        };
+        let error =
+            format!("this session {what} for the web lab: go back in time, or save it and use `lab run`");
+        Refused { limit: Some(limit), ..Refused::new(error) }
+    }
+}
+
 impl From<Failure> for Refused {
     fn from(failure: Failure) -> Refused {
-        Refused { error: failure.message, line: None }
+        Refused::new(failure.message)
     }
 }
 

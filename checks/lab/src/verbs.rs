@@ -18,7 +18,7 @@
 mod assignment;
 mod bridged;
 mod capture;
-mod clean;
+pub(crate) mod clean;
 pub mod cli;
 mod compare;
 pub mod control;

@@ -35,7 +35,6 @@ fn read(rule: &str) -> String {
 }
 
 fn replayed(text: &str) -> BridgedTrace {
-    raftlab_check::console::silence_model_panics();
     bridge(&text.parse::<Trace>().expect("a trace")).expect("the model confirms the trace")
 }
 

@@ -1,12 +1,9 @@
 //! The server of the web lab. `checks/lab/browser` tests its pages.
 
-use std::io::{Read, Write};
-use std::net::TcpStream;
-
 use raftlab_check::gallery;
 use raftlab_lab::scenario::{Command, Scenario};
 use raftlab_lab::serve::catalogue::catalogue;
-use raftlab_lab::serve::search::{counterexample, explorer, follow, from};
+use raftlab_lab::serve::search::{counterexample, follow, from};
 use raftlab_lab::serve::session::{Purpose, play};
 
 /// The web lab reduces the load of its stories. Their expectations must still hold.
@@ -109,19 +106,6 @@ fn a_shared_page_contains_the_scenario_and_no_path() {
 }
 
 #[test]
-fn the_explorer_continues_a_session() {
-    let port = explorer("up 3\nput x 1 as w1\nwait 1ms\n", "").expect("the Explorer starts");
-    let mut server = TcpStream::connect(("127.0.0.1", port)).expect("it listens");
-    write!(server, "GET /.states/0 HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
-        .expect("a request");
-    let mut response = String::new();
-    server.read_to_string(&mut response).expect("a response");
-    assert!(response.contains("\"action\":\"crash n2\""), "{response}");
-    // The leader has just received the write, and has committed nothing but its no-op.
-    assert!(response.contains("n2@1 L 1 [1@1 2@1"), "{response}");
-}
-
-#[test]
 fn a_server_forgets_its_vote_without_a_rule_of_the_host() {
     for (flags, vote) in [("", Some("n1")), ("--without persist-vote", None)] {
         let scenario = format!("up 3 {flags}\nmove-leader n1\nwait 1s\nkill n3\nstart n3\nwait 1ms\n");
@@ -156,12 +140,6 @@ fn a_failed_expectation_is_the_last_line_of_a_session() {
     let session =
         play("up 3\nexpect no leader within 1s\nwait 1s\n", Purpose::Stage).expect("it can be played");
     assert_eq!(session.lines.last().map(|last| (last.line, last.until)), Some((2, session.end)));
-}
-
-#[test]
-fn a_session_that_is_too_long_is_refused() {
-    let refused = play("up 1\nwait 30m\n", Purpose::Stage).map(drop).expect_err("it is refused");
-    assert!(format!("{refused:?}").contains("too long"), "{refused:?}");
 }
 
 #[test]

@@ -1,18 +1,22 @@
 //! `check explore`: stateright's web Explorer, with our step labels and our pictures.
 
+mod page;
+mod server;
+
 use std::fmt::Write as _;
-use std::net::{TcpListener, TcpStream, ToSocketAddrs};
+use std::net::ToSocketAddrs;
 use std::path::{Path, PathBuf};
-use std::thread::sleep;
 use std::time::Duration;
 
 use raftlab_model::{Pictures, Property, RaftModel, Setup};
 use stateright::Model;
 
+pub use self::server::{Explorer, Limits};
 use crate::catalogue::Tier;
 use crate::cli::ExploreArgs;
 use crate::console::Console;
 use crate::failure::Failure;
+use crate::memory;
 use crate::render::{Options, svg};
 use crate::story::Story;
 use crate::trace::Trace;
@@ -28,15 +32,24 @@ pub fn explore(args: &ExploreArgs, console: &Console) -> Result<u8, Failure> {
         console.note(&format!("warning: this world is trivial: {why}"));
     }
     let model = model(setup);
-    let path = trace.map(|trace| page(&model, &trace)).transpose()?.unwrap_or_default();
-    check_address(&args.addr)?;
+    let path = trace.map(|trace| path_of(&model, &trace)).transpose()?.unwrap_or_default();
+    if args.addr.to_socket_addrs().is_err() {
+        let message = format!("--addr {}: this is not an address such as 127.0.0.1:3000", args.addr);
+        return Err(Failure::usage(message));
+    }
     avoid_local_pages()?;
+    let explorer = Explorer::bind(&args.addr)?;
     console.print(&format!("{}\n", model.setup().bounds));
-    console.print(&format!("open    http://{}/#/steps{path}\n", args.addr));
+    console.print(&format!("open    http://{}/#/steps{path}\n", explorer.address()));
     console.note("Press Ctrl-C to stop");
-    // The Explorer never returns and cannot be stopped. With this flag already set, Ctrl-C ends the program.
+    // The Explorer never returns. With this flag already set, Ctrl-C ends the program.
     crate::search::INTERRUPTED.store(true, std::sync::atomic::Ordering::Relaxed);
-    model.checker().serve(args.addr.as_str());
+    // A browser lets a page in the background ask for the status only once a minute.
+    let absence = Duration::from_secs(150);
+    explorer.serve(
+        &model,
+        Limits { time: Duration::MAX, bytes: memory::sensible_limit().unwrap_or(u64::MAX), absence },
+    );
     Ok(0)
 }
 
@@ -62,7 +75,7 @@ fn setup(args: &ExploreArgs) -> Result<(Setup, Option<Trace>), Failure> {
 }
 
 /// Returns the URL path at which stateright's Explorer shows the last state of `trace`.
-fn page(model: &RaftModel, trace: &Trace) -> Result<String, Failure> {
+fn path_of(model: &RaftModel, trace: &Trace) -> Result<String, Failure> {
     let labels: Vec<_> = trace.steps.iter().map(|step| step.label.as_str()).collect();
     path(model, &labels).map_err(|at| {
         let step = &trace.steps[at];
@@ -93,39 +106,7 @@ pub fn model(setup: Setup) -> RaftModel {
     RaftModel::new(Setup { first_only: false, only_changes: true, ..setup }).with_pictures(PICTURES)
 }
 
-/// Starts an Explorer on a free port of this machine, and returns the port. It runs until the process ends.
-///
-/// # Errors
-///
-/// If no port is free, or the Explorer does not accept connections.
-pub fn start(model: RaftModel) -> Result<u16, Failure> {
-    let failed = |error: std::io::Error| Failure::io(format!("cannot start the Explorer: {error}"));
-    let free = TcpListener::bind("127.0.0.1:0").map_err(failed)?;
-    let address = free.local_addr().map_err(failed)?;
-    drop(free);
-    std::thread::spawn(move || drop(model.checker().serve(address)));
-    // The caller opens the page at once, so wait until the Explorer accepts connections.
-    let listens = |_| TcpStream::connect(address).inspect_err(|_| sleep(Duration::from_millis(10))).is_ok();
-    if (0..500).any(listens) { Ok(address.port()) } else { Err(Failure::io("the Explorer does not start")) }
-}
-
-/// Tests whether the address can be used, because stateright panics if it cannot.
-fn check_address(address: &str) -> Result<(), Failure> {
-    if address.to_socket_addrs().is_err() {
-        return Err(Failure::usage(format!(
-            "--addr {address}: this is not an address such as 127.0.0.1:3000"
-        )));
-    }
-    match TcpListener::bind(address) {
-        Ok(_) => Ok(()),
-        Err(error) => Err(Failure::io(format!(
-            "cannot listen on {address}: {error}; try another port, such as --addr 127.0.0.1:3001"
-        ))),
-    }
-}
-
-/// Changes to an empty directory if there is a directory `ui` here: the Explorer would serve its files instead of its
-/// own page.
+/// Changes to an empty directory if there is a directory `ui` here: stateright would take its files for its own page.
 fn avoid_local_pages() -> Result<(), Failure> {
     if !Path::new("ui").exists() {
         return Ok(());

@@ -56,8 +56,6 @@ pub fn run(input: &[u8], reached: &mut Reached) {
 
 /// Returns whether a trace can be replayed. A core with a disabled rule can panic, which is expected and not printed.
 fn replays(trace: &Trace) -> bool {
-    static SILENCED: OnceLock<()> = OnceLock::new();
-    SILENCED.get_or_init(raftlab_check::console::silence_model_panics);
     trace.replay().is_ok()
 }
 

@@ -4,7 +4,6 @@
 //! (`replica.rs`): a disk, the write in progress, and the effects that wait for the disk.
 
 use std::convert::Infallible;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use raftlab_core::{
@@ -214,8 +213,8 @@ impl Server {
                 return Err("the disk finished another write than the one in progress".into());
             }
         }
-        let core = AssertUnwindSafe(|| self.raft.step(step.now, step.input.clone()));
-        let effects = catch_unwind(core).map_err(|panic| Divergence {
+        let core = || self.raft.step(step.now, step.input.clone());
+        let effects = raftlab_model::catch_panic(core).map_err(|panic| Divergence {
             why: format!("the core panics: {}", panic_message(&*panic)),
             core_panicked: true,
         })?;

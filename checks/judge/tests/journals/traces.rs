@@ -6,9 +6,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use raftlab_check::index;
 use raftlab_check::story::{self, Story};
 use raftlab_check::trace::Trace;
-use raftlab_check::{console, index};
 use raftlab_core::{Command, Durable, Input, NodeId, ReadId, Rule, Time, Timer};
 use raftlab_judge::journals::{IncarnationId, Options, When, validate, when};
 use raftlab_model::{Bounds, Event, Fault, Server, Tick, Weakening};
@@ -146,7 +146,6 @@ fn record(name: &str, story: &Story, bounds: &Bounds, rule: Rule) -> (PathBuf, O
 #[test]
 fn violations_found_by_the_checker_are_found_in_journals() {
     let gallery = crate::repository().join("counterexamples");
-    console::silence_model_panics();
     let (mut counts, mut silent) = (BTreeMap::new(), Vec::new());
     for path in index::traces(&gallery).unwrap() {
         let name = path.file_stem().unwrap().to_string_lossy().into_owned();

@@ -7,6 +7,7 @@ use clap::Parser;
 use raftlab_check::console;
 use raftlab_check::verdict::exit;
 use raftlab_lab::cluster::processes::tied;
+use raftlab_lab::serve::job;
 use raftlab_lab::verbs::{self, Cli};
 
 #[global_allocator]
@@ -17,6 +18,7 @@ fn main() -> ExitCode {
     let arguments: Vec<OsString> = std::env::args_os().skip(1).collect();
     match arguments.first().and_then(|verb| verb.to_str()) {
         Some(tied::VERB) => return tied::exec(&arguments),
+        Some(job::VERB) => return job::main(),
         Some("node") => return raftlab_server::program::main(arguments),
         Some("ctl") => {
             return match verbs::control::operate(&arguments) {
@@ -28,7 +30,6 @@ fn main() -> ExitCode {
     }
     let cli = Cli::parse();
     console::log_to_stderr(&cli.common);
-    console::silence_model_panics();
     match verbs::dispatch(cli) {
         Ok(code) => ExitCode::from(code),
         Err(failure) => {

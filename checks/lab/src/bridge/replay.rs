@@ -1,11 +1,9 @@
 //! Replays one trace on real nodes, and checks the model's properties after each step.
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
-
 use raftlab_check::story::{self, Change, Story};
 use raftlab_core::{Command, Index, Message, NodeId, Raft};
 use raftlab_model::{
-    Bounds, Event, NO_PANIC, Property, Server, Setup, StepOutput, Tick, Weakening, panic_message,
+    Bounds, Event, NO_PANIC, Property, Server, Setup, StepOutput, Tick, Weakening, catch_panic, panic_message,
 };
 use serde::Serialize;
 
@@ -106,7 +104,7 @@ pub fn replay(
     for (at, step) in story.steps.iter().enumerate() {
         // A step without a server changes only the network.
         let Some((id, event)) = &step.at else { continue };
-        let result = catch_unwind(AssertUnwindSafe(|| cluster.step(at + 1, &step.label, *id, event)));
+        let result = catch_panic(|| cluster.step(at + 1, &step.label, *id, event));
         let end = match result {
             Ok(Ok(())) => None,
             Ok(Err(Impossible(why))) => Some(why),

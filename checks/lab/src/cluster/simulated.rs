@@ -30,6 +30,7 @@ use raftlab_sim::{
     ClientId, ClientRequest, ClientResponse, Durations, JoinMode, NoObserver, World, WorldObserver,
 };
 use raftlab_units::micros;
+use tokio::sync::watch;
 
 use self::advance::Inner;
 use self::clients::Crew;
@@ -77,17 +78,8 @@ impl Launcher for Simulator {
     }
 
     fn launch(&self, dir: &Path, settings: Settings, to: Where) -> Result<Launched, Failure> {
-        let observer: Box<dyn WorldObserver> = if settings.is_recorded {
-            Box::new(Journals::new(dir.join(JOURNALS)))
-        } else {
-            Box::new(NoObserver)
-        };
-        let (without, flags) = spec::without(&settings.flags)?;
-        let world = World::new(settings.seed, spec::spec(&flags)?, Durations::default(), observer);
-        let world = weaken(world, without);
-        let narrator = Narrator::new(to, Clock::World(Arc::clone(world.clock())));
-        let run = Arc::new(Recording::create(dir, settings, narrator)?);
-        Ok((Arc::clone(&run), Box::new(Simulated::new(run, world))))
+        let simulated = Simulated::create(dir, settings, to)?;
+        Ok((simulated.recording(), Box::new(simulated)))
     }
 }
 
@@ -183,8 +175,22 @@ fn change_request(proposal: Proposal) -> ClientRequest {
 }
 
 impl Simulated {
-    /// Creates a backend from a world without servers.
-    pub fn new(run: Arc<Recording>, mut world: World) -> Simulated {
+    /// Creates a backend without servers, as [`Launcher::launch`] does.
+    ///
+    /// # Errors
+    ///
+    /// If the flags of the servers are invalid, or a file cannot be created.
+    pub fn create(dir: &Path, settings: Settings, to: Where) -> Result<Simulated, Failure> {
+        let observer: Box<dyn WorldObserver> = if settings.is_recorded {
+            Box::new(Journals::new(dir.join(JOURNALS)))
+        } else {
+            Box::new(NoObserver)
+        };
+        let (without, flags) = spec::without(&settings.flags)?;
+        let world = World::new(settings.seed, spec::spec(&flags)?, Durations::default(), observer);
+        let mut world = weaken(world, without);
+        let narrator = Narrator::new(to, Clock::World(Arc::clone(world.clock())));
+        let run = Arc::new(Recording::create(dir, settings, narrator)?);
         let inner = Inner {
             operator: world.client(None),
             world,
@@ -193,8 +199,25 @@ impl Simulated {
             requests: BTreeMap::new(),
             sample_at: 0,
             logs: BTreeMap::new(),
+            stops: 0,
+            steps_max: u64::MAX,
+            is_exhausted: watch::Sender::new(false),
         };
-        Simulated { run, inner: Mutex::new(inner) }
+        Ok(Simulated { run, inner: Mutex::new(inner) })
+    }
+
+    /// Returns the recording of the run.
+    pub fn recording(&self) -> Arc<Recording> {
+        Arc::clone(&self.run)
+    }
+
+    /// Limits the steps of the simulation. After that many, the returned flag becomes true, time stands still, and a
+    /// [sleep](Backend::sleep) never ends.
+    pub fn limit_steps(&mut self, max: u64) -> watch::Receiver<bool> {
+        let mut inner = self.inner();
+        inner.world.limit_events(max);
+        inner.steps_max = max;
+        inner.is_exhausted.subscribe()
     }
 
     fn inner(&self) -> MutexGuard<'_, Inner> {
@@ -376,7 +399,7 @@ impl Backend for Simulated {
         let mut inner = self.inner();
         let until = inner.world.now().0 + micros(time);
         inner.advance(&self.run, until, None);
-        ready(())
+        if *inner.is_exhausted.borrow() { Box::pin(std::future::pending()) } else { ready(()) }
     }
 
     fn describe(&self, server: NodeId) -> ServerDocument {

@@ -4,7 +4,6 @@ pub(super) mod recovery;
 
 use std::collections::BTreeMap;
 
-use raftlab_check::console::catch_panic;
 use raftlab_core::{Index, Membership, NodeId, Span, Time};
 use raftlab_model::{Weakening, panic_message};
 use raftlab_node::chaos::FaultCount;
@@ -82,7 +81,7 @@ pub fn run(plan: &Plan, weakening: Option<Weakening>, is_recorded: bool) -> Outc
     let observer: Box<dyn WorldObserver> =
         if is_recorded { Box::new(Recorders::new(&incarnations)) } else { Box::new(NoObserver) };
     let mut run = Run::new(plan, weakening, observer, incarnations.clone());
-    let ended = catch_panic(|| run.run());
+    let ended = raftlab_model::catch_panic(|| run.run());
     let panicked = ended.as_ref().err().map(|panic| panic_message(&**panic));
     let recovery = ended.unwrap_or(Recovery::Impossible);
     let mut faults = std::mem::take(&mut run.faults);

@@ -1,10 +1,9 @@
 //! Lets the model checker look for the shortest way to break a cluster without a rule.
 
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use raftlab_check::commands::explore;
+use raftlab_check::commands::explore::{self, Explorer, Limits};
 use raftlab_check::failure::Failure;
 use raftlab_check::gallery::{self, Counterexample};
 use raftlab_check::nearest::unknown;
@@ -27,7 +26,7 @@ use crate::report::judgements;
 const LASTS_MAX: Duration = Duration::from_secs(30);
 
 /// Maximum size of the tables of a search. Figure 8 needs more than 64 MiB.
-const BYTES_MAX: u64 = 256 << 20;
+pub(super) const BYTES_MAX: u64 = 256 << 20;
 
 /// Name and text of each trace in the gallery. Some of them take minutes to find again.
 const TRACES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/traces.rs"));
@@ -54,27 +53,14 @@ pub struct Execution {
     next: Vec<(String, String)>,
 }
 
-/// Ports of the Explorers that run, by scenario and rule.
-static EXPLORERS: Mutex<BTreeMap<(String, String), u16>> = Mutex::new(BTreeMap::new());
-
-/// Maximum number of Explorers: they run until the program ends.
-const EXPLORERS_MAX: usize = 50;
-
-/// Starts stateright's Explorer, or finds the one that runs, and returns its port. It begins with the servers at the end
-/// of the scenario, or with a new cluster if the scenario is empty. If `rule` is empty, all rules are enabled.
+/// Runs stateright's Explorer until the process ends, after it has called `listens` with its port. It begins with the
+/// servers at the end of the scenario, or with a new cluster if the scenario is empty. If `rule` is empty, all rules are
+/// enabled.
 ///
 /// # Errors
 ///
-/// If there is no counterexample for the rule, the scenario cannot be played, or too many Explorers run.
-pub fn explorer(scenario: &str, rule: &str) -> Result<u16, Refused> {
-    let mut running = EXPLORERS.lock().unwrap_or_else(PoisonError::into_inner);
-    let key = (scenario.to_string(), rule.to_string());
-    if let Some(port) = running.get(&key) {
-        return Ok(*port);
-    }
-    if running.len() == EXPLORERS_MAX {
-        return Err(Failure::io(format!("{EXPLORERS_MAX} Explorers are running; restart `lab serve`")).into());
-    }
+/// If there is no counterexample for the rule, or the scenario cannot be played.
+pub fn explorer(scenario: &str, rule: &str, listens: impl FnOnce(u16)) -> Result<(), Refused> {
     let setup = if rule.is_empty() {
         // The search starts without the messages that were in flight, so allow a retry.
         Setup::new(Bounds {
@@ -88,10 +74,11 @@ pub fn explorer(scenario: &str, rule: &str) -> Result<u16, Refused> {
     } else {
         named(rule)?.setup()
     };
-    let setup = on_stage(scenario, setup)?;
-    let port = explore::start(explore::model(setup))?;
-    running.insert(key, port);
-    Ok(port)
+    let model = explore::model(on_stage(scenario, setup)?);
+    let explorer = Explorer::bind("127.0.0.1:0")?;
+    listens(explorer.address().port());
+    explorer.serve(&model, Limits { time: LASTS_MAX, bytes: BYTES_MAX, absence: Duration::from_secs(12) });
+    Ok(())
 }
 
 /// Replays a counterexample of the gallery, which starts with a new cluster.
@@ -129,7 +116,7 @@ pub fn from(scenario: &str, rule: &str) -> Result<SearchResult, Refused> {
     let plan = Plan { timeout: Some(LASTS_MAX), max_memory: Some(BYTES_MAX), ..Plan::default() };
     let began = Instant::now();
     let outcome = search(counterexample.name, setup.clone(), &plan, &|_| ());
-    let outcome = outcome.map_err(|error| Refused { error: error.to_string(), line: None })?;
+    let outcome = outcome.map_err(|error| Refused::new(error.to_string()))?;
     let seconds = began.elapsed().as_secs_f64();
     let result = match (&outcome.violation, outcome.limit) {
         (Some(violation), _) => found(counterexample, setup, &violation.story, &violation.why),
@@ -158,7 +145,7 @@ pub fn follow(scenario: &str, rule: &str, path: &str) -> Result<Execution, Refus
         let mut possible = model.successors(story.last()).into_iter();
         let chosen = place.parse().ok().and_then(|place| possible.nth(place));
         if chosen.and_then(|(action, _)| story.push(&model, action)).is_none() {
-            return Err(Refused { error: format!("step {place} of {path} is not possible"), line: None });
+            return Err(Refused::new(format!("step {place} of {path} is not possible")));
         }
     }
     let next = model.successors(story.last()).iter().map(|(action, _)| describe(action)).collect();
@@ -193,7 +180,7 @@ fn on_stage(scenario: &str, setup: Setup) -> Result<Setup, Refused> {
                 "a search with snapshots cannot start after term {}: go back in time",
                 snapshots::TERM_MAX
             );
-            return Err(Refused { error, line: None });
+            return Err(Refused::new(error));
         }
         servers = snapshots::in_model_format(&servers);
     }
@@ -216,7 +203,7 @@ fn bounds(setup: &Setup, servers: &[Server]) -> Bounds {
 
 fn named(name: &str) -> Result<&'static Counterexample, Refused> {
     let known: Vec<_> = gallery::all().map(|own| own.name).collect();
-    gallery::named(name).ok_or_else(|| Refused { error: unknown("rule", name, known), line: None })
+    gallery::named(name).ok_or_else(|| Refused::new(unknown("rule", name, known)))
 }
 
 /// Describes an execution that ends with a violation.

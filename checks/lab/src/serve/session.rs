@@ -12,14 +12,15 @@ use raftlab_check::verdict::exit;
 use raftlab_core::NodeId;
 use serde::Serialize;
 
-use super::Refused;
+use super::{Limit, Refused};
+use crate::cluster::Cluster;
 use crate::cluster::recording::{Samples, Settings};
+use crate::cluster::simulated::Simulated;
 use crate::play::{self, Progress, end};
 use crate::report::{self, Judgements, judgements};
 use crate::run::narrator::Where;
-use crate::scenario::{Command, Expect, Scenario};
-use crate::verbs::cli::On;
-use crate::verbs::supervise::{self, FOUNDED_WITHIN, Plan};
+use crate::scenario::{Command, Scenario};
+use crate::verbs::supervise::FOUNDED_WITHIN;
 use raftlab_judge::history::{Operation as Request, Outcome};
 use raftlab_judge::journals::{self, Options};
 
@@ -30,8 +31,8 @@ const RECENT_US: u64 = 10_000_000;
 /// A time later than the end of any session, in microseconds: "never". JavaScript can represent it exactly.
 const NEVER_US: u64 = 1 << 50;
 
-/// Maximum number of requests and heartbeats in a session. More would take seconds, and over 100 MB.
-const WORK_MAX: u128 = 30_000;
+/// Maximum number of steps of the simulator in a session. More would take seconds.
+const STEPS_MAX: u64 = 250_000;
 
 /// A played session.
 #[derive(Debug)]
@@ -94,10 +95,10 @@ pub struct Operation {
 }
 
 /// Temporary directory that is deleted, with its contents, when this value is dropped.
-struct Scratch(PathBuf);
+pub(super) struct Scratch(pub PathBuf);
 
 impl Scratch {
-    fn create() -> Result<Scratch, Failure> {
+    pub fn create() -> Result<Scratch, Failure> {
         static COUNT: AtomicU64 = AtomicU64::new(0);
         let name = format!("raftlab-{}-{}", std::process::id(), COUNT.fetch_add(1, Ordering::Relaxed));
         let dir = std::env::temp_dir().join(name);
@@ -116,7 +117,7 @@ impl Drop for Scratch {
 ///
 /// # Errors
 ///
-/// If the scenario has a mistake, or a line is not possible when its turn comes.
+/// If the scenario has a mistake, takes too many steps, or a line is not possible when its turn comes.
 pub fn play(text: &str, purpose: Purpose) -> Result<Session, Refused> {
     let (session, (mut stream, requests)) = play_and(text, purpose, |dir, session, _| {
         let judgements = if purpose == Purpose::Stage {
@@ -154,30 +155,17 @@ pub fn play_and<T>(
     then: impl FnOnce(&Path, &Session, &[NodeId]) -> Result<T, Failure>,
 ) -> Result<(Session, T), Refused> {
     let scenario = Scenario::parse("session", text)
-        .map_err(|error| Refused { line: error.line(), error: error.to_string() })?;
-    check_size(&scenario)?;
+        .map_err(|error| Refused { line: error.line(), ..Refused::new(error.to_string()) })?;
     let scratch = Scratch::create()?;
-    let (initial_voters, flags) = scenario.founding()?;
     let has_load = scenario.steps.iter().any(|step| matches!(step.command, Command::Load(_)));
-    let settings = Settings {
-        command: "lab run session.scenario".to_string(),
-        seed: 1,
-        initial_voters,
-        flags,
-        is_recorded: true,
-        samples: match purpose {
-            Purpose::Report => Samples::All,
-            Purpose::Stage if has_load => Samples::Status,
-            Purpose::Stage | Purpose::Search => Samples::None,
-        },
-        scenario: Some(scenario.clone()),
-    };
-    let plan = Plan { on: On::Sim, dir: scratch.0.clone(), settings, greeting: |_| String::new() };
+    let settings = settings(&scenario, purpose, has_load)?;
+    let mut simulated = Simulated::create(&scratch.0, settings, Where::Nowhere)?;
+    let mut is_exhausted = simulated.limit_steps(STEPS_MAX);
+    let cluster = Cluster::new(simulated.recording(), Box::new(simulated))?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
     let runtime = runtime.map_err(|error| Failure::io(format!("starting a simulation: {error}")))?;
     let mut progress = Progress::default();
-    let (running, answered, began, end) = runtime.block_on(async {
-        let cluster = supervise::cluster(&plan, Where::Nowhere)?;
+    let simulation = async {
         let began = cluster.run.now().at_us;
         // Continue even if no leader is elected: a disabled rule can cause that, and the user should see it.
         if let Err(failure) = cluster.found(FOUNDED_WITHIN).await
@@ -205,10 +193,21 @@ pub fn play_and<T>(
             end::record(&cluster, &progress)?;
         }
         Ok::<_, Failure>((running, answered, began, end))
-    })?;
+    };
+    let played = runtime.block_on(async {
+        tokio::select! {
+            biased;
+            played = simulation => Some(played),
+            _ = is_exhausted.changed() => None,
+        }
+    });
+    let line = scenario.steps.get(progress.times.len()).map(|step| step.line);
+    let played = played.filter(|_| !*is_exhausted.borrow());
+    let (running, answered, began, end) =
+        played.ok_or_else(|| Refused { line, ..Refused::exceeds(Limit::Steps) })??;
+    drop(cluster);
     if let Some(Failure { message, .. }) = progress.stopped {
-        let line = scenario.steps.get(progress.times.len()).map(|step| step.line);
-        return Err(Refused { error: message, line });
+        return Err(Refused { line, ..Refused::new(message) });
     }
     let starts = [began].into_iter().chain(progress.times.iter().copied());
     let lines = scenario.steps.iter().zip(starts.zip(&progress.times)).map(|(step, (at, until))| {
@@ -223,33 +222,21 @@ pub fn play_and<T>(
     Ok((session, result))
 }
 
-/// Refuses a scenario that can take too much time and memory from other people's sessions.
-fn check_size(scenario: &Scenario) -> Result<(), Refused> {
-    const HEARTBEATS_PER_SECOND: u128 = 30;
-    const UNLIMITED_RATE: u32 = 10_000;
-    let (mut rate, mut load_left, mut work) = (0, Duration::ZERO, 0);
-    for step in &scenario.steps {
-        match &step.command {
-            Command::Load(load) => {
-                (rate, load_left) =
-                    (load.rate.unwrap_or(UNLIMITED_RATE), load.lasts.unwrap_or(Duration::MAX));
-            }
-            Command::StopLoad => rate = 0,
-            Command::Wait(time) | Command::Expect(Expect { within: time, .. }) => {
-                let requests = load_left.min(*time).as_millis() * u128::from(rate);
-                work += (time.as_millis() * HEARTBEATS_PER_SECOND + requests) / 1000;
-                load_left = load_left.saturating_sub(*time);
-            }
-            Command::Measure(_) => work = WORK_MAX,
-            _ => {}
-        }
-        if work >= WORK_MAX {
-            let error =
-                "this session is too long for the web lab: go back in time, or save it and use `lab run`";
-            return Err(Refused { error: error.to_string(), line: Some(step.line) });
-        }
-    }
-    Ok(())
+fn settings(scenario: &Scenario, purpose: Purpose, has_load: bool) -> Result<Settings, Failure> {
+    let (initial_voters, flags) = scenario.founding()?;
+    Ok(Settings {
+        command: "lab run session.scenario".to_string(),
+        seed: 1,
+        initial_voters,
+        flags,
+        is_recorded: true,
+        samples: match purpose {
+            Purpose::Report => Samples::All,
+            Purpose::Stage if has_load => Samples::Status,
+            Purpose::Stage | Purpose::Search => Samples::None,
+        },
+        scenario: Some(scenario.clone()),
+    })
 }
 
 /// Describes the requests, with what is known of them at the end of the scenario.

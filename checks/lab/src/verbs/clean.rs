@@ -79,7 +79,7 @@ fn is_running(run: &Path) -> bool {
 }
 
 /// Returns the total size of all files in a directory, in bytes.
-pub(super) fn size(dir: &Path) -> u64 {
+pub(crate) fn size(dir: &Path) -> u64 {
     let entries = fs::read_dir(dir).into_iter().flatten().flatten();
     let sizes = entries.map(|entry| match entry.metadata() {
         Ok(data) if data.is_dir() => size(&entry.path()),

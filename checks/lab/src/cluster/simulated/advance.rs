@@ -7,6 +7,7 @@ use raftlab_core::{NodeId, Time};
 use raftlab_node::api::EventDocument;
 use raftlab_node::metrics;
 use raftlab_sim::{ClientId, ClientResponse, FinishedRequest, ServerEvent, World};
+use tokio::sync::watch;
 
 use super::clients::Crew;
 use super::workers::{Workers, outcome, reason};
@@ -30,6 +31,12 @@ pub struct Inner {
     pub sample_at: u64,
     /// Logs of the servers, by file name.
     pub logs: BTreeMap<String, String>,
+    /// Number of times that the world was stopped to look at it. That takes time even if it has no events.
+    pub stops: u64,
+    /// Maximum number of stops and events together.
+    pub steps_max: u64,
+    /// True once that limit is reached.
+    pub is_exhausted: watch::Sender<bool>,
 }
 
 impl Inner {
@@ -41,6 +48,12 @@ impl Inner {
         awaited: Option<ClientId>,
     ) -> Option<ClientResponse> {
         loop {
+            self.stops += 1;
+            if self.stops + self.world.events() >= self.steps_max {
+                self.is_exhausted.send_replace(true);
+                return awaited
+                    .map(|_| ClientResponse::Unknown("the simulation has reached its limit".into()));
+            }
             if let Some((workers, _)) = &mut self.measured {
                 workers.tick(&mut self.world);
             }

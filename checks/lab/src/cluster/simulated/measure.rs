@@ -79,7 +79,7 @@ impl Simulated {
         let Some((workers, mut report)) = inner.measured.take() else { unreachable!("it was set above") };
         report.elapsed = measure.lasts;
         // Wait for the last responses, which do not count. This ends because requests have a timeout.
-        while workers.clients().any(|client| inner.world.is_busy(client)) {
+        while workers.clients().any(|client| inner.world.is_busy(client)) && !*inner.is_exhausted.borrow() {
             inner.works_for(&self.run, leader, micros(STOP_TIMEOUT) / 100);
         }
         drop(inner);

@@ -1,0 +1,61 @@
+//! The files of the page of stateright's Explorer.
+//!
+//! stateright hands them out only through its own web server. So that server runs for a moment, with an empty model.
+
+use std::collections::BTreeMap;
+use std::io::{self, Read, Write};
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::panic::resume_unwind;
+use std::thread::{sleep, spawn};
+use std::time::Duration;
+
+use raftlab_model::catch_panic;
+use stateright::{Model, Path};
+
+const FILES: [&str; 4] = ["/", "/app.css", "/app.js", "/knockout-3.5.0.js"];
+
+/// Returns the contents of the files, by their paths.
+pub fn files() -> io::Result<BTreeMap<&'static str, String>> {
+    let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
+    spawn(move || catch_panic(|| drop(Empty.checker().serve(address))));
+    let listens = |_| TcpStream::connect(address).inspect_err(|_| sleep(Duration::from_millis(10))).is_ok();
+    if !(0..1000).any(listens) {
+        return Err(io::ErrorKind::TimedOut.into());
+    }
+    let files = FILES.into_iter().map(|path| Ok((path, get(address, path)?))).collect();
+    // This request ends the server, so it may get no response.
+    let _ = get(address, "/.states");
+    files
+}
+
+fn get(address: SocketAddr, path: &str) -> io::Result<String> {
+    let (mut server, mut response) = (TcpStream::connect(address)?, String::new());
+    // In HTTP/1.0, the body has no chunks, and ends with the connection.
+    write!(server, "GET {path} HTTP/1.0\r\n\r\n")?;
+    server.read_to_string(&mut response)?;
+    let (_, body) = response.split_once("\r\n\r\n").ok_or(io::ErrorKind::InvalidData)?;
+    Ok(body.to_string())
+}
+
+/// A model with one state.
+struct Empty;
+
+impl Model for Empty {
+    type State = ();
+    type Action = ();
+
+    fn init_states(&self) -> Vec<()> {
+        vec![()]
+    }
+
+    fn actions(&self, (): &(), _: &mut Vec<()>) {}
+
+    fn next_state(&self, (): &(), (): ()) -> Option<()> {
+        None
+    }
+
+    /// Ends the thread of the web server, which closes its port. stateright has no other way to stop it.
+    fn as_svg(&self, _: Path<(), ()>) -> Option<String> {
+        resume_unwind(Box::new(()))
+    }
+}

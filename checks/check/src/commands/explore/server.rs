@@ -1,0 +1,201 @@
+//! The web server behind the page of stateright's Explorer.
+//!
+//! stateright's own server answers every web page that can reach it, and its search has no limit and cannot be stopped.
+
+use std::collections::BTreeMap;
+use std::net::{SocketAddr, TcpListener};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use raftlab_explorer::{Limit, Progress, explore};
+use raftlab_model::{RaftModel, label};
+use raftlab_units::untrusted::foreign;
+use serde::Serialize;
+use serde_json::{Value, json};
+use stateright::{Expectation, Model};
+use tiny_http::{Method, Request, Response, Server};
+
+use super::{PICTURES, page};
+use crate::failure::Failure;
+
+/// An Explorer that has its port.
+pub struct Explorer {
+    server: Server,
+    address: SocketAddr,
+    /// Host name in the address that was asked for.
+    hosts: Vec<String>,
+    files: BTreeMap<&'static str, String>,
+}
+
+/// Limits of the search that the button "Run to completion" starts.
+#[derive(Clone, Copy, Debug)]
+pub struct Limits {
+    /// Maximum duration.
+    pub time: Duration,
+    /// Maximum size of the tables.
+    pub bytes: u64,
+    /// Time without a request after which the page counts as closed. It asks for the status every 5 seconds.
+    pub absence: Duration,
+}
+
+/// Status of the search, with the names that the page expects.
+#[derive(Default, Serialize)]
+struct Status {
+    /// True if all states were visited. The page then says that every property without a counterexample holds.
+    done: bool,
+    model: String,
+    state_count: u64,
+    unique_state_count: u64,
+    max_depth: u32,
+    /// Each property with the path to its counterexample, if there is one.
+    properties: Vec<(Expectation, &'static str, Option<String>)>,
+    /// Text that the page shows as the progress.
+    recent_path: String,
+    is_searching: bool,
+}
+
+impl Explorer {
+    /// Listens on an address, such as `127.0.0.1:3000`.
+    ///
+    /// # Errors
+    ///
+    /// If the address cannot be used.
+    pub fn bind(address: &str) -> Result<Explorer, Failure> {
+        let failed =
+            |error: &dyn std::fmt::Display| Failure::io(format!("cannot start the Explorer: {error}"));
+        let listener = TcpListener::bind(address).map_err(|error| {
+            Failure::io(format!(
+                "cannot listen on {address}: {error}; try another port, such as --addr 127.0.0.1:3001"
+            ))
+        })?;
+        Ok(Explorer {
+            hosts: address.rsplit_once(':').map(|(host, _)| host.to_string()).into_iter().collect(),
+            address: listener.local_addr().map_err(|error| failed(&error))?,
+            server: Server::from_listener(listener, None).map_err(|error| failed(&error))?,
+            files: page::files().map_err(|error| failed(&error))?,
+        })
+    }
+
+    /// Returns the address on which it listens.
+    pub fn address(&self) -> SocketAddr {
+        self.address
+    }
+
+    /// Answers requests until the process ends.
+    pub fn serve(&self, model: &RaftModel, limits: Limits) {
+        let properties = model.setup().judged().map(|property| (Expectation::Always, property.name, None));
+        let status = Status {
+            model: model.setup().bounds.to_string(),
+            properties: properties.collect(),
+            ..Status::default()
+        };
+        let (status, is_closed) = (&Mutex::new(status), &AtomicBool::new(false));
+        std::thread::scope(|scope| {
+            while let Ok(request) = self.server.recv_timeout(limits.absence) {
+                is_closed.store(request.is_none(), Ordering::Relaxed);
+                let Some(request) = request else { continue };
+                let (code, body) = match (request.method(), request.url()) {
+                    _ if self.is_foreign(&request) => {
+                        (403, "use the address that the Explorer printed".to_string())
+                    }
+                    (Method::Get, "/.status") => (200, json!(*lock(status)).to_string()),
+                    (Method::Post, "/.runtocompletion") => {
+                        if !std::mem::replace(&mut lock(status).is_searching, true) {
+                            scope.spawn(move || search(model, limits, is_closed, status));
+                        }
+                        (200, String::new())
+                    }
+                    (_, url) => {
+                        let properties = json!(lock(status).properties);
+                        let steps =
+                            url.strip_prefix("/.states").and_then(|path| steps(model, path, &properties));
+                        let body =
+                            steps.map(|steps| steps.to_string()).or_else(|| self.files.get(url).cloned());
+                        body.map_or((404, String::new()), |body| (200, body))
+                    }
+                };
+                // The client may have gone.
+                let _ = request.respond(Response::from_data(body).with_status_code(code));
+            }
+        });
+    }
+
+    fn is_foreign(&self, request: &Request) -> bool {
+        let header = |name: &str| {
+            let header = request
+                .headers()
+                .iter()
+                .find(|header| header.field.as_str().as_str().eq_ignore_ascii_case(name));
+            header.map(|header| header.value.as_str())
+        };
+        // The web lab opens the page from another port. The page alone reveals nothing, and starts nothing.
+        let opens_page = |name: &str| request.url() == "/" && name == "sec-fetch-site";
+        foreign(|name| header(name).filter(|_| !opens_page(name)), &self.hosts).is_some()
+    }
+}
+
+/// Returns the steps that are possible after a [path](super::path), or `None` if the path is not possible.
+fn steps(model: &RaftModel, path: &str, properties: &Value) -> Option<Value> {
+    let (mut world, mut taken) = (model.initial(), Vec::new());
+    let mut places = path.split('/').filter(|place| !place.is_empty());
+    // The first number is that of the initial state.
+    if places.next().is_none() {
+        let (state, svg) = (format!("{world:#?}"), (PICTURES.path)(model, taken));
+        return Some(json!([{"actionIndex": 0, "state": state, "svg": svg, "properties": properties}]));
+    }
+    for place in places {
+        let (action, next) = model.next_steps(&world).into_iter().nth(place.parse().ok()?)?;
+        taken.push(action);
+        world = next;
+    }
+    let steps = model.next_steps(&world).into_iter().enumerate().map(|(place, (action, next))| {
+        json!({
+            "actionIndex": place,
+            "action": label(&action),
+            "outcome": model.format_step(&world, action.clone()),
+            "state": format!("{next:#?}"),
+            "svg": (PICTURES.path)(model, [&taken[..], &[action]].concat()),
+            "properties": properties,
+        })
+    });
+    Some(steps.collect())
+}
+
+/// Searches until the first violation or a limit, and keeps `status` up to date.
+fn search(model: &RaftModel, limits: Limits, is_closed: &AtomicBool, status: &Mutex<Status>) {
+    let show = |progress: &Progress| {
+        let mut status = lock(status);
+        (status.state_count, status.unique_state_count) = (progress.generated, progress.states);
+        (status.max_depth, status.recent_path) = (progress.depth, "searching".into());
+    };
+    let explorer = explore(model).threads(1).symmetry(false).interrupt(is_closed).on_progress(show);
+    let result =
+        explorer.timeout(limits.time).max_memory(limits.bytes.try_into().unwrap_or(usize::MAX)).run();
+    let result = result.inspect(|report| show(&report.progress));
+    let mut status = lock(status);
+    status.is_searching = false;
+    let report = match result {
+        Ok(report) => report,
+        Err(error) => return status.recent_path = format!("the search failed: {error}"),
+    };
+    for (_, name, path) in &mut status.properties {
+        let Some(violation) = report.discovery(name) else { continue };
+        let labels: Vec<_> = violation.path.iter().map(label).collect();
+        let found = super::path(model, &labels.iter().map(String::as_str).collect::<Vec<_>>());
+        *path = found.ok().map(|found| found.trim_start_matches('/').to_string());
+    }
+    let is_violated = report.violations().next().is_some();
+    status.done = report.is_complete() && !is_violated;
+    status.recent_path = match report.limit {
+        _ if is_violated => "stopped at the first violation",
+        None => "",
+        Some(Limit::Interrupt) => "incomplete: the page was closed",
+        Some(_) => "incomplete: stopped at a limit of time or memory",
+    }
+    .into();
+}
+
+fn lock(status: &Mutex<Status>) -> MutexGuard<'_, Status> {
+    status.lock().unwrap_or_else(PoisonError::into_inner)
+}

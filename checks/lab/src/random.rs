@@ -40,7 +40,7 @@ const CHUNK: usize = 64;
 #[derive(Clone, Debug, Args)]
 pub struct RandomArgs {
     /// Number of seeds, starting with --seed
-    #[arg(long, value_name = "N", default_value_t = 200, value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, value_name = "N", default_value_t = 200, value_parser = clap::value_parser!(u64).range(1..=10_000_000))]
     pub seeds: u64,
     /// Duration of the faults in each run, in virtual time
     #[arg(long = "for", value_name = "TIME", default_value = "20s", value_parser = raftlab_units::duration)]

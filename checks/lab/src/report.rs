@@ -160,7 +160,12 @@ pub fn write(dir: &Path, judgements: &Judgements) -> Result<LiveVerdict, Failure
     let sources = Sources { dir, run: &run, findings: &findings, judgements, verdict: &verdict };
     let put = |name: &str, text: &str| {
         let path = dir.join(name);
-        fs::write(&path, text).map_err(|error| Failure::at(&path, &error))
+        // The directory may come from another person, and a link in it must not lead the write elsewhere.
+        if path.is_symlink() {
+            fs::remove_file(&path).map_err(|error| Failure::at(&path, &error))?;
+        }
+        fs::write(&path, raftlab_units::untrusted::printable(text))
+            .map_err(|error| Failure::at(&path, &error))
     };
     // An interrupted report must not show an older verdict.
     put("verdict.txt", "UNFINISHED\n")?;

@@ -41,7 +41,7 @@ pub use self::measure::Measure;
 pub use self::options::ratio;
 pub use self::script::Script;
 pub use self::soak::soak;
-pub use self::verbs::{Group, VERBS, Verb};
+pub use self::verbs::{CONDITIONS, Group, VERBS, Verb};
 pub use self::write::Time;
 
 /// A scenario that was parsed and checked: it starts with `up`, and names only servers that exist.

@@ -8,6 +8,7 @@ mod control;
 mod diagnose;
 mod diagnosed;
 mod findings;
+mod hostile;
 mod lanes;
 mod random;
 mod reads_measured;
@@ -20,6 +21,7 @@ mod share;
 mod shown;
 mod simulated;
 mod validate;
+mod web_limits;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

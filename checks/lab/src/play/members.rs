@@ -99,15 +99,13 @@ async fn remove(cluster: &Cluster, server: NodeId) -> Result<(), Failure> {
 
 async fn grow(cluster: &Cluster, voters: u64) -> Result<(), Failure> {
     loop {
-        let (now, next) = {
-            let view = cluster.look().await;
-            let leader = view.of_leader().ok_or_else(no_leader)?;
-            (voters_of(leader), cluster.run.next_name())
-        };
-        if now >= voters {
-            return Ok(());
+        // An election may be in progress.
+        cluster.await_leader(CHANGES_WITHIN).await?;
+        match cluster.look().await.of_leader().map(voters_of) {
+            Some(now) if now >= voters => return Ok(()),
+            Some(_) => add(cluster, cluster.run.next_name()).await?,
+            None => {}
         }
-        add(cluster, next).await?;
     }
 }
 
@@ -169,8 +167,4 @@ fn lag(leader: &StatusDocument, server: &str) -> Option<u64> {
 /// Returns the number of voters in a server's configuration.
 pub fn voters_of(status: &StatusDocument) -> u64 {
     status.members.members.iter().filter(|member| member.standing == "voter").count() as u64
-}
-
-fn no_leader() -> Failure {
-    Failure { exit: exit::UNREACHABLE, message: "there is no leader".into() }
 }

@@ -17,13 +17,15 @@ pub fn commands(sources: &Sources) -> Vec<String> {
 /// again.
 pub fn draw(sources: &Sources) -> String {
     let start = start(sources);
-    let start = start.strip_prefix("lab ").map_or(start.clone(), |rest| format!("\"$LAB\" {rest}"));
+    // The command comes from a file. Whatever it says, the script starts no other program than `lab`.
+    let arguments: Vec<_> = start.split_whitespace().skip(1).map(quoted).collect();
+    let start = format!("\"$LAB\" {}", arguments.join(" "));
     let mut faults = String::new();
     for fault in &sources.run.faults {
         let server = fault.server.as_deref().unwrap_or("all");
-        let text: String = fault.text.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
         let at = sources.run.seconds(fault.at_us());
-        let _ = writeln!(faults, "#   {at:>8.2} s  {:8} {server:4} {text}", fault.verb);
+        let comment = format!("#   {at:>8.2} s  {:8} {server:4} {}", fault.verb, fault.text);
+        let _ = writeln!(faults, "{}", comment.replace(char::is_control, " "));
     }
     if faults.is_empty() {
         faults = "#   none\n".into();
@@ -44,6 +46,12 @@ pub fn draw(sources: &Sources) -> String {
          *) echo \"usage: $0 [run|judge]\" >&2; exit 2 ;;\n\
          esac\n"
     )
+}
+
+/// Returns a word in a form that a shell does not interpret.
+fn quoted(word: &str) -> String {
+    let is_plain = word.chars().all(|c| c.is_ascii_alphanumeric() || "-_=./:,%+".contains(c));
+    if is_plain { word.to_string() } else { format!("'{}'", word.replace('\'', "'\\''")) }
 }
 
 /// Returns the command line of the run, with its seed.

@@ -6,6 +6,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use raftlab_check::cli::{Common, WriteOut};
 use raftlab_check::console::{fit, known_width, wrap_words};
+use raftlab_units::untrusted::printable;
 
 use super::clock::{Clock, Moment};
 use raftlab_judge::quorums::Electorate;
@@ -67,15 +68,17 @@ impl Narrator {
 
     /// Prints an event with its time. `who` is a server, `clients`, `all`, or empty.
     pub fn say(&self, who: &str, text: &str) {
+        let text = &printable(text);
         let start = format!("{:7.2} s  {who:9} ", self.started.until(self.now()).as_secs_f64());
-        let shown = if known_width().is_some() { wrap_words(text, start.len()) } else { text.to_string() };
+        let shown = if known_width().is_some() { wrap_words(text, start.len()) } else { text.clone() };
         self.print(&format!("{start}{shown}"));
         self.lines().push(start + text);
     }
 
     /// Prints a line without a time. It is not among the lines that are remembered.
     pub fn print(&self, line: &str) {
-        let line = if known_width().is_some() { fit(line) } else { line.to_string() };
+        let line = printable(line);
+        let line = if known_width().is_some() { fit(&line) } else { line };
         // A closed pipe must not stop the run.
         let _ = match self.to {
             Where::Stdout => writeln!(std::io::stdout().lock(), "{line}"),

@@ -174,7 +174,7 @@ pub fn read(dir: &Path) -> Result<Run, Failure> {
     };
     history.sort_by_key(|operation| operation.start_us);
     let script = run.document.as_ref().and_then(|document| document.script.as_deref());
-    if let Ok(scenario) = Scenario::parse("scenario", script.unwrap_or_default()) {
+    if let Ok(scenario) = Scenario::parse_recorded("scenario", script.unwrap_or_default()) {
         run.expected_violations = scenario.violations();
         run.steps = scenario.steps.into_iter().map(|step| step.command).collect();
         run.requests = requests(&run.steps, &history);

@@ -1,12 +1,67 @@
-//! Mistakes that no single line shows: a wrong order of commands, and servers that do not exist.
+//! Mistakes that no single line shows: a wrong order of commands, and servers that do not exist. Also what only the
+//! command line may do.
 
 use std::collections::BTreeSet;
 
-use raftlab_check::nearest::unknown;
+use clap::Args;
+use raftlab_check::nearest::{nearest, unknown};
 use raftlab_core::NodeId;
+use raftlab_server::program::RaftFlags;
 
 use super::error::Mistake;
 use super::{Command, Expected, Fault, Member, Proposal, Step, Target};
+
+/// Flags that a scenario may set besides [`RaftFlags`]: those of the simulator, `node`, etcd and hashicorp/raft that
+/// name no program, path or address. A list of forbidden flags would miss the next one that etcd adds.
+const HARMLESS: [&str; 11] = [
+    "without",
+    "fsync",
+    "log-level",
+    "http-threads",
+    "max-connections",
+    "max-request-bytes",
+    "quota-backend-bytes",
+    "fast-heartbeats",
+    "snapshot-interval",
+    "snapshot-threshold",
+    "trailing-logs",
+];
+
+/// Returns a mistake for each command that could name a program or a path. A scenario may come from anywhere.
+pub fn harmless(steps: &[Step]) -> impl Iterator<Item = (usize, Mistake)> + '_ {
+    steps.iter().filter_map(|step| {
+        let message = match &step.command {
+            Command::Up { flags, .. } | Command::Restart { flags } => harmless_flags(flags).err()?,
+            Command::Fault(Fault::MoveLog { to: Some(_), .. })
+            | Command::Try(Fault::MoveLog { to: Some(_), .. }) => {
+                "a scenario cannot name a directory: leave it out, or use `lab chaos move-log`".to_string()
+            }
+            _ => return None,
+        };
+        Some((step.line, Mistake::new(1, message)))
+    })
+}
+
+/// Checks that the words are harmless flags, each with one value. Other systems would take a stray word for a flag.
+fn harmless_flags(words: &[String]) -> Result<(), String> {
+    let of_raft = RaftFlags::augment_args(clap::Command::new("node"));
+    let known: Vec<_> = of_raft.get_arguments().filter_map(clap::Arg::get_long).chain(HARMLESS).collect();
+    let mut words = words.iter().map(String::as_str);
+    while let Some(word) = words.next() {
+        let (flag, value) = word.split_once('=').unwrap_or_else(|| (word, words.next().unwrap_or_default()));
+        if !flag.strip_prefix("--").is_some_and(|name| known.contains(&name)) {
+            let advice = nearest(flag.trim_start_matches('-'), known).first().map_or_else(
+                || "give it on the command line, after `--`".to_string(),
+                |name| format!("did you mean `--{name}`?"),
+            );
+            return Err(format!("`{flag}` is not a flag that a scenario may set; {advice}"));
+        }
+        if value.is_empty() || value.starts_with('-') {
+            return Err(format!("`{flag}` needs a value: see `lab node --help`"));
+        }
+    }
+    Ok(())
+}
 
 /// Returns a mistake for each command in a wrong place: `up` comes first and only once, and nothing follows `down`.
 pub fn order(steps: &[Step]) -> impl Iterator<Item = (usize, Mistake)> + '_ {

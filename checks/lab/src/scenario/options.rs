@@ -95,7 +95,7 @@ pub fn reads(words: &mut Words<'_>) -> Result<(u32, u32), Mistake> {
 pub fn ratio(text: &str) -> Option<(u32, u32)> {
     let (reads, writes) = text.split_once(':')?;
     let (reads, writes): (u32, u32) = (reads.parse().ok()?, writes.parse().ok()?);
-    Some((reads, writes)).filter(|(reads, writes)| reads + writes > 0 && *reads <= 1000 && *writes <= 1000)
+    Some((reads, writes)).filter(|(reads, writes)| (1..=1000).contains(reads.max(writes)))
 }
 
 /// Returns a duration in milliseconds.

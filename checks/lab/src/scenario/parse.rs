@@ -5,10 +5,9 @@ use std::time::Duration;
 
 use raftlab_check::nearest::unknown;
 use raftlab_node::chaos::DiskFault;
-use raftlab_node::peers::server_name;
 
 use super::error::{Mistake, ScenarioError};
-use super::words::{Word, Words};
+use super::words::{Word, Words, server_name};
 use super::{
     Command, Expect, Expected, ExpectedOutcome, Fault, Group, Load, Member, Operate, Proposal, Scenario,
     Step, Target, VERBS, Verb, Violation,
@@ -25,9 +24,21 @@ impl Scenario {
     ///
     /// # Errors
     ///
-    /// All lines that cannot be parsed. If there are none, all commands in a wrong place, or with servers that do not
-    /// exist.
+    /// All lines that cannot be parsed. If there are none, all commands in a wrong place, with servers that do not
+    /// exist, or that name a program or a path.
     pub fn parse(file: &str, text: &str) -> Result<Scenario, ScenarioError> {
+        let scenario = Scenario::parse_recorded(file, text)?;
+        let mistakes: Vec<_> = check::harmless(&scenario.steps).collect();
+        if mistakes.is_empty() {
+            Ok(scenario)
+        } else {
+            Err(ScenarioError { file: file.to_string(), mistakes })
+        }
+    }
+
+    /// Parses the scenario of a past run, to which the command line may have added programs and paths. It must not be
+    /// played.
+    pub(crate) fn parse_recorded(file: &str, text: &str) -> Result<Scenario, ScenarioError> {
         let (mut steps, mut mistakes) = (Vec::new(), Vec::new());
         for (line, text) in (1..).zip(text.lines()) {
             match Command::parse_line(text) {
@@ -239,8 +250,7 @@ fn operate(words: &mut Words<'_>, key: String, value: Option<String>) -> Result<
 fn expect_of(words: &mut Words<'_>, subject: Word<'_>) -> Result<Option<Expected>, Mistake> {
     let name = subject.text.to_string();
     let outcome = |outcome| Expected::Outcome { name: name.clone(), outcome };
-    let server =
-        || server_name(subject.text).map_err(|error| Mistake::new(subject.column, error.to_string()));
+    let server = || server_name(subject.text).map_err(|error| Mistake::new(subject.column, error));
     let value = |text: String| (text != "nothing").then_some(text);
     let verb = words.peek().map_or("", |word| word.text);
     let known = ["done", "failed", "unknown", "reads", "=", "truncated", "installed", "down"];

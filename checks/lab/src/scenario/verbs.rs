@@ -32,7 +32,12 @@ const fn verb(group: Group, name: &'static str, usage: &'static str, about: &'st
 
 /// All verbs, in the order of the help text.
 pub const VERBS: &[Verb] = &[
-    verb(Group::Scenario, "up", "up 3 [NODE FLAGS…]", "creates a cluster with this many servers"),
+    verb(
+        Group::Scenario,
+        "up",
+        "up 3 [NODE FLAGS…]",
+        "creates a cluster with this many servers; flags that name programs, paths or addresses belong on the command line",
+    ),
     verb(
         Group::Scenario,
         "load",
@@ -115,19 +120,14 @@ pub const VERBS: &[Verb] = &[
         "delays every fsync by this time, plus a random time up to the jitter",
     ),
     verb(Group::Fault, "stall-disk", "stall-disk SERVER", "blocks every fsync"),
-    verb(
-        Group::Fault,
-        "fail-write",
-        "fail-write SERVER",
-        "makes the next write to a disk fail (not with --on udp)",
-    ),
+    verb(Group::Fault, "fail-write", "fail-write SERVER", "makes the next write to a disk fail"),
     verb(Group::Fault, "skew", "skew SERVER 110%", "sets the speed of a clock; 100% is correct"),
     verb(Group::Fault, "jump", "jump SERVER +5s", "makes a clock jump; with a minus, it stops for that long"),
     verb(
         Group::Fault,
         "move-log",
         "move-log SERVER [DIR]",
-        "moves a log to another directory, off a faulty disk",
+        "moves a log to another directory, off a faulty disk; only `lab chaos` can name DIR",
     ),
     verb(Group::Fault, "rot-disk", "rot-disk SERVER", "flips one bit in a stopped server's log"),
     verb(
@@ -174,7 +174,7 @@ pub const VERBS: &[Verb] = &[
 ];
 
 /// Conditions of `expect`, and what they mean.
-const CONDITIONS: &[(&str, &str)] = &[
+pub const CONDITIONS: &[(&str, &str)] = &[
     ("leader [n1]", "a majority follows a leader; if a server is named, that one"),
     ("no leader", "no leader has a majority behind it"),
     ("2 leader changes", "the leader changes twice"),

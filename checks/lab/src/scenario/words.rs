@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use raftlab_check::nearest::{nearest, unknown};
 use raftlab_core::NodeId;
-use raftlab_node::peers::server_name;
+use raftlab_node::peers;
 use raftlab_units::duration;
 
 use super::error::Mistake;
@@ -12,6 +12,10 @@ use super::{Target, Verb};
 
 /// Names of roles.
 const ROLES: [(&str, Target); 2] = [("leader", Target::Leader), ("follower", Target::Follower)];
+
+/// Highest number in the name of a server. It leaves room for the names that `grow` chooses, and a server of another
+/// system has its number in one byte of its IP address.
+const NAME_MAX: u64 = 200;
 
 /// A word, and the column where it starts, in characters from 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -170,7 +174,7 @@ impl<'a> Words<'a> {
     /// Parses names of servers, separated by commas.
     pub fn names(&mut self) -> Result<Vec<NodeId>, Mistake> {
         let word = self.next("servers' names, such as n1,n2,n3,")?;
-        let name = |text| server_name(text).map_err(|error| Mistake::new(word.column, error.to_string()));
+        let name = |text| server_name(text).map_err(|error| Mistake::new(word.column, error));
         word.text.split(',').filter(|text| !text.is_empty()).map(name).collect()
     }
 
@@ -183,7 +187,7 @@ impl<'a> Words<'a> {
     /// Parses the name of a server.
     pub fn name(&mut self) -> Result<NodeId, Mistake> {
         let word = self.next("a server's name, such as n1,")?;
-        server_name(word.text).map_err(|error| Mistake::new(word.column, error.to_string()))
+        server_name(word.text).map_err(|error| Mistake::new(word.column, error))
     }
 
     /// Parses servers up to a word in `ends`, separated by spaces or commas.
@@ -207,6 +211,16 @@ impl<'a> Words<'a> {
             return Err(Mistake::new(self.end, format!("no server is named: `{}`", self.usage)));
         }
         Ok(targets)
+    }
+}
+
+/// Parses the name of a server.
+pub fn server_name(text: &str) -> Result<NodeId, String> {
+    let server = peers::server_name(text).map_err(|error| error.to_string())?;
+    if server.0 <= NAME_MAX {
+        Ok(server)
+    } else {
+        Err(format!("`{text}` is too high a name: use n1 to n{NAME_MAX}"))
     }
 }
 

@@ -2,6 +2,7 @@
 
 mod etcd;
 mod hashicorp;
+mod language;
 mod support;
 
 use std::fs;

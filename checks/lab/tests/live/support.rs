@@ -92,10 +92,15 @@ pub fn check_truncated(home: &Path, on: &str) {
 impl Lab {
     /// Starts three servers, and waits until the cluster is up.
     pub fn up(name: &str) -> Lab {
+        Lab::up_with(name, &FAST)
+    }
+
+    /// Does the same with other arguments than [`FAST`].
+    pub fn up_with(name: &str, args: &[&str]) -> Lab {
         let home = fresh_dir(name);
         let dir = home.join("run");
         let path = dir.to_str().expect("a path in UTF-8");
-        let args = [&["up", "--nodes", "3", "--seed", "7", "--dir", path], &FAST[..]].concat();
+        let args = [&["up", "--nodes", "3", "--seed", "7", "--dir", path], args].concat();
         let mut child = lab(&home, &args).stdout(Stdio::piped()).spawn().expect("lab up starts");
         let out = BufReader::new(child.stdout.take().expect("its stdout"));
         let mut lab = Lab { child, dir, out };

@@ -40,25 +40,20 @@ pub fn heal(log: &Path) -> Result<(), Failure> {
     }
 }
 
-/// Flips the lowest bit of the last byte that is not 0, in the newest segment of a stopped server's log. Returns the
-/// file and the offset, or `None` if there is no such byte.
+/// Flips the lowest bit of the middle one of the bytes that are not 0, in a file of a stopped server's log. Damage at the
+/// end would pass for an interrupted write. Returns the file and the offset, or `None` if there is no such byte.
 ///
 /// # Errors
 ///
-/// If a file cannot be read or written.
-pub fn flip_bit(log: &Path) -> Result<Option<String>, Failure> {
-    let failed = |error: io::Error| Failure::at(log, &error);
-    let files = fs::read_dir(log).and_then(Iterator::collect::<io::Result<Vec<_>>>).map_err(failed)?;
-    let mut names: Vec<_> = files.iter().map(std::fs::DirEntry::file_name).collect();
-    names.retain(|name| name.to_string_lossy().ends_with(".log"));
-    names.sort();
-    let Some(name) = names.last() else { return Ok(None) };
-    let path = log.join(name);
-    let mut bytes = fs::read(&path).map_err(failed)?;
-    let Some(at) = bytes.iter().rposition(|byte| *byte != 0) else { return Ok(None) };
+/// If the file cannot be read or written.
+pub fn flip_bit(path: &Path) -> Result<Option<String>, Failure> {
+    let failed = |error: io::Error| Failure::at(path, &error);
+    let mut bytes = fs::read(path).map_err(failed)?;
+    let used: Vec<_> = (0..bytes.len()).filter(|at| bytes[*at] != 0).collect();
+    let Some(&at) = used.get(used.len() / 2) else { return Ok(None) };
     bytes[at] ^= 1;
-    fs::write(&path, bytes).map_err(failed)?;
-    Ok(Some(format!("{}, byte {at}", name.to_string_lossy())))
+    fs::write(path, bytes).map_err(failed)?;
+    Ok(Some(format!("{}, byte {at}", path.file_name().unwrap_or_default().display())))
 }
 
 /// Returns `log-2` in a server's directory, or the next name that does not exist.

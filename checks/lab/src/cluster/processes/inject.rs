@@ -30,7 +30,8 @@ pub async fn inject<S: System>(
             return Ok(to.is_none().then_some(text));
         }
         Injection::FlipBit(server) => {
-            let flipped = disks::flip_bit(&processes.server(server)?.log_dir(S::LOG_DIR))?;
+            let log = S::files(&processes.server(server)?).into_iter().next();
+            let flipped = log.map(|log| disks::flip_bit(&log)).transpose()?.flatten();
             return flipped.map(Some).ok_or_else(|| Failure::data(format!("{server} has no log yet")));
         }
         Injection::Propose(proposal) => {

@@ -3,7 +3,9 @@
 pub mod links;
 
 use std::collections::BTreeMap;
+use std::fs;
 use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
@@ -16,19 +18,20 @@ use raftlab_judge::history::Outcome;
 use raftlab_node::api::{Consistency, MemberRequest, StatusDocument};
 use raftlab_node::chaos::ChaosRequest;
 use raftlab_node::peers::{Address, Peers};
+use raftlab_node::wal::segment_number;
 use raftlab_node::wire::Key;
 use raftlab_server::program::Flags;
 
 use self::links::{Links, Way};
 use super::clients::{CHANGE_TIMEOUT, client, written};
 use super::system::{Answer, System};
-use super::{LOOKS_EVERY, Processes, Server, disks};
+use super::{LOOKS_EVERY, Processes, Server, disks, outside};
 use crate::cluster::backend::Backend;
 use crate::cluster::lock::lock;
 use crate::cluster::recording::JOURNALS;
 use crate::cluster::simulated::spec;
 use crate::run::metrics;
-use crate::scenario::{Injection, Proposal};
+use crate::scenario::{Command, Fault, Injection, Proposal, Scenario};
 
 /// Delay before reconnecting to a server whose event stream ended or could not be opened.
 const RECONNECT_AFTER: Duration = Duration::from_millis(30);
@@ -59,6 +62,17 @@ impl System for Node {
 
     fn new(_: &[String]) -> Result<Node, Failure> {
         Ok(Node::default())
+    }
+
+    fn why_unsupported(scenario: &Scenario, _: &[String]) -> Option<String> {
+        scenario.steps.iter().find_map(|step| match &step.command {
+            Command::Fault(
+                fault @ (Fault::CutPower(_) | Fault::Deliver { .. } | Fault::Drop { .. } | Fault::Timeout(_)),
+            ) => Some(format!(
+                "`{fault}` is not applicable to real processes: run the scenario without `--on udp`"
+            )),
+            _ => None,
+        })
     }
 
     fn arguments(processes: &Processes<Node>, name: NodeId, server: &Server) -> Result<Vec<String>, Failure> {
@@ -94,6 +108,13 @@ impl System for Node {
         }
         arguments.extend(lock(&processes.flags).iter().cloned());
         Ok(arguments)
+    }
+
+    fn files(server: &Server) -> Vec<PathBuf> {
+        let files = fs::read_dir(server.log_dir(Node::LOG_DIR)).into_iter().flatten().flatten();
+        let segments =
+            files.filter_map(|file| Some((segment_number(file.file_name().to_str()?)?, file.path())));
+        segments.max().map(|(_, path)| path).into_iter().collect()
     }
 
     fn check_flags(_: &Processes<Node>, flags: &[String]) -> Result<(), Failure> {
@@ -137,8 +158,9 @@ impl System for Node {
     async fn inject(processes: &Arc<Processes<Node>>, injection: Injection) -> Result<(), Failure> {
         let node = &processes.system;
         match injection {
-            Injection::CutPower(_) | Injection::FailWrite(_) => {
-                Err(Failure::data("only the simulator can do that: real processes share this machine"))
+            Injection::FailWrite(_) => {
+                outside::check_tracer("`fail-write`")?;
+                outside::inject(processes, injection).await
             }
             Injection::Pause(server, lasts) => {
                 let ms = u64::try_from(lasts.as_millis()).unwrap_or(u64::MAX);
@@ -177,6 +199,10 @@ impl System for Node {
         let mut requests = lock(&node.links).all_requests(server);
         requests.extend(lock(&node.clocks).get(&server).map(|percent| clock_rate(*percent)));
         tell_all(processes, server, &requests).await
+    }
+
+    async fn release(processes: &Processes<Node>, server: NodeId) {
+        outside::release(processes, server).await;
     }
 
     fn count_faults(processes: &Processes<Node>, name: NodeId, page: Option<&str>) {
@@ -241,6 +267,7 @@ async fn heal(processes: &Arc<Processes<Node>>) -> Result<(), Failure> {
     lock(&processes.system.links).heal();
     lock(&processes.system.clocks).clear();
     for server in processes.run.servers() {
+        outside::release(processes, server).await;
         let is_up = processes.is_up(server);
         let healed = if is_up { tell(processes, server, &ChaosRequest::Heal).await } else { Ok(()) };
         // A server whose disk stalls during its start does not answer yet.

@@ -138,9 +138,14 @@ pub fn check_machine(scenario: &Scenario) -> Result<(), Failure> {
         )
     };
     match scenario.steps.iter().find(|step| needs_tracer(&step.command)) {
-        Some(step) => disk::check().map_err(|missing| Failure::data(format!("`{}` {missing}", step.command))),
+        Some(step) => check_tracer(&format!("`{}`", step.command)),
         None => Ok(()),
     }
+}
+
+/// Checks that this machine can trace processes, which `fault` needs.
+pub(super) fn check_tracer(fault: &str) -> Result<(), Failure> {
+    disk::check().map_err(|missing| Failure::data(format!("{fault} {missing}")))
 }
 
 /// Injects a fault, or removes all faults.

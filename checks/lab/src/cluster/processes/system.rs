@@ -86,10 +86,8 @@ pub trait System: fmt::Debug + Send + Sync + Sized + 'static {
     /// If a file for the server cannot be written.
     fn arguments(processes: &Processes<Self>, name: NodeId, server: &Server) -> Result<Vec<String>, Failure>;
 
-    /// Returns the files that a running server writes before it answers clients.
-    fn files(_: &Server) -> Vec<PathBuf> {
-        Vec::new()
-    }
+    /// Returns the files that a running server writes before it answers clients. The first is the newest one of its log.
+    fn files(server: &Server) -> Vec<PathBuf>;
 
     /// Checks the additional flags of all servers.
     ///

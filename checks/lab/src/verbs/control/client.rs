@@ -43,7 +43,7 @@ pub fn operate(arguments: &[OsString]) -> Option<u8> {
         let reply = Conversation::begin(connection, &request).await.ok()?.next().await;
         Some(match reply {
             Ok(Reply::Done(response)) => {
-                println!("{response}");
+                println!("{}", raftlab_units::untrusted::printable(&response));
                 exit::OK
             }
             Ok(Reply::Refused { exit, message }) | Err(Failure { exit, message }) => {

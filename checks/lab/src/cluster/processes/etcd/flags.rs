@@ -49,7 +49,8 @@ pub fn translate(flags: &[String]) -> (BTreeMap<String, Value>, Vec<String>) {
                 Err(_) => set(name, value),
             },
             ("snapshot-count", _) => {
-                let first = value.parse().map_or(value.to_string(), |count: u64| (3 * count).to_string());
+                let first =
+                    value.parse().map_or(value.to_string(), |count: u64| count.saturating_mul(3).to_string());
                 note(&format!("with {first}, a new server can still find its entries in the log"));
                 set(name, &first);
                 set(CATCH_UP, value);

@@ -1,0 +1,114 @@
+//! Every line of the scenario language runs on real processes, and so do the README's commands for a live cluster.
+
+use std::collections::HashSet;
+use std::mem::discriminant;
+use std::process::Command as Process;
+
+use raftlab_lab::scenario::{CONDITIONS, Command, Expected, ExpectedOutcome, Scenario, VERBS, library};
+use raftlab_lab::verbs::cli::On;
+use serde_json::Value;
+
+use crate::support::{Lab, all_output, fresh_dir, run_script};
+
+const EVERY_LINE: &str = include_str!("every-line.scenario");
+
+/// Lines that only the simulator can carry out.
+const SIMULATED: [&str; 4] = ["cut-power n1", "deliver n1 n2", "drop n1 n2", "timeout n1"];
+
+fn runs_on_processes(scenario: &Scenario) -> bool {
+    On::Udp.launcher().why_unsupported(scenario, &[]).is_none()
+}
+
+/// `.ci/all` runs the built-in scenarios on real processes, and the next test runs the other one.
+#[test]
+fn every_verb_and_condition_is_in_a_scenario_for_real_processes() {
+    let parse = |text: &str| Scenario::parse("test", text).expect("a valid scenario");
+    let texts = library::SCENARIOS.iter().map(|(_, text)| *text).chain([EVERY_LINE]);
+    let steps: Vec<_> =
+        texts.map(parse).filter(runs_on_processes).flat_map(|scenario| scenario.steps).collect();
+    for line in SIMULATED {
+        assert!(!runs_on_processes(&parse(&format!("up 3\n{line}"))), "{line} is not refused before the run");
+    }
+    let lines: Vec<_> =
+        steps.iter().map(|step| step.command.to_string()).chain(SIMULATED.map(String::from)).collect();
+    for verb in VERBS {
+        let is_used = lines.iter().any(|line| line.split(' ').next() == Some(verb.name));
+        assert!(is_used, "add a line with `{}` to every-line.scenario", verb.name);
+    }
+    let conditions = steps.iter().filter_map(|step| {
+        let Command::Expect(expect) = &step.command else { return None };
+        let is_read = matches!(expect.what, Expected::Outcome { outcome: ExpectedOutcome::Read(_), .. });
+        Some((discriminant(&expect.what), is_read))
+    });
+    assert_eq!(
+        conditions.collect::<HashSet<_>>().len(),
+        CONDITIONS.len(),
+        "add the new one to every-line.scenario"
+    );
+}
+
+#[test]
+fn every_verb_works_on_real_processes() {
+    // Only `fail-write` needs strace.
+    let fails = Scenario::parse("test", "up 1\nfail-write n1").expect("a valid scenario");
+    let can_trace = raftlab_lab::cluster::processes::outside::check_machine(&fails).is_ok();
+    let script = if can_trace { EVERY_LINE.to_string() } else { EVERY_LINE.replace("fail-write", "kill") };
+    run_script(&fresh_dir("every-line"), "every-line", &script, "udp");
+}
+
+/// Returns the block of shell commands in the README that contains `text`.
+fn readme_block(text: &str) -> &'static str {
+    let blocks = include_str!("../../../../README.md").split("```sh\n").skip(1);
+    let mut blocks = blocks.filter_map(|rest| rest.split("```").next());
+    blocks.find(|block| block.contains(text)).expect("the README has the block")
+}
+
+/// Runs shell commands beside a cluster. All of them must succeed.
+fn paste(cluster: &Lab, commands: &str) -> String {
+    let script = format!("set -e\nlab() {{ \"$LAB\" \"$@\"; }}\n{commands}");
+    let mut shell = Process::new("sh");
+    shell.args(["-c", &script]).env("LAB", env!("CARGO_BIN_EXE_lab")).env("no_proxy", "*");
+    let output =
+        shell.current_dir(cluster.dir.parent().expect("a parent directory")).output().expect("sh runs");
+    assert!(output.status.success(), "{commands}\n{}", all_output(&output));
+    String::from_utf8_lossy(&output.stdout).into_owned()
+}
+
+#[test]
+fn the_live_commands_of_the_readme_can_be_pasted_at_once() {
+    let cluster = Lab::up_with("readme", &[]);
+    paste(&cluster, &readme_block("lab grow 5").replace("--for 10s", "--for 1s"));
+}
+
+#[test]
+fn the_curl_command_of_the_readme_works_at_every_server() {
+    if Process::new("curl").arg("--version").output().is_err() {
+        return eprintln!("curl is not installed: nothing was tested");
+    }
+    let cluster = Lab::up_with("curl", &[]);
+    // After a write, the followers have heard from the leader.
+    cluster.run_ok(&["ctl", "put", "greeting", "first"]);
+    let put = readme_block("/v1/kv").lines().next().expect("a command");
+    for server in cluster.status()["servers"].as_array().expect("servers") {
+        let response =
+            paste(&cluster, &put.replace("127.0.0.1:9001", server["http"].as_str().expect("an address")));
+        let response: Value = serde_json::from_str(&response).expect("JSON");
+        assert!(response["revision"].is_u64(), "{response}");
+    }
+}
+
+#[test]
+fn a_stored_value_cannot_control_the_terminal() {
+    let (cluster, value) = (Lab::up("escapes"), "\u{1b}]0;title\u{7}\u{9b}2J\u{202e}\r");
+    cluster.run_ok(&["ctl", "put", "k", value]);
+    let log = cluster.dir.join("n1/log").display().to_string();
+    for args in
+        [&["get", "k"][..], &["get", "k", "--quiet"], &["get", "k", "-w", "json"], &["wal", "dump", &log]]
+    {
+        let text = all_output(&cluster.run(&[&["ctl"], args].concat()));
+        assert!(!text.contains(['\u{1b}', '\u{7}', '\u{9b}', '\u{202e}', '\r']), "{args:?}: {text:?}");
+    }
+    let exact: Value =
+        serde_json::from_str(&cluster.run_ok(&["ctl", "get", "k", "-w", "json"])).expect("JSON");
+    assert_eq!(exact["value"], value);
+}

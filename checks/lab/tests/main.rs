@@ -8,6 +8,7 @@ mod control;
 mod diagnose;
 mod diagnosed;
 mod findings;
+mod hostile;
 mod lanes;
 mod random;
 mod reads_measured;
@@ -21,6 +22,7 @@ mod shown;
 mod simulated;
 mod validate;
 mod verdicts;
+mod web_limits;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

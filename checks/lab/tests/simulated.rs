@@ -398,7 +398,7 @@ fn missing_and_unexpected_violations_fail_a_run() {
 fn a_server_with_a_corrupt_log_does_not_stop_the_others() {
     let (exit, text) = run_lines("rot", "rot-disk n3");
     assert_eq!(exit, Some(65), "{text}");
-    assert!(text.contains("n3 is running: `stop n3` before you corrupt its log"), "{text}");
+    assert!(text.contains("n3 is running: `stop n3` before you touch its disk"), "{text}");
     let (exit, text) = run_lines("rotted", "stop n3\nrot-disk n3\nput x 2 as two\nexpect two done within 2s");
     assert_eq!(exit, Some(0), "{text}");
     assert!(text.contains("rot-disk n3: "), "no file and offset: {text}");

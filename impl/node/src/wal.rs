@@ -83,8 +83,9 @@ pub use self::error::{Identity, OpenError, Recovery, Torn, WriteError};
 pub use self::inspect::{Inspected, inspect};
 pub use self::recover::Record;
 use self::recover::{Last, Recovered};
+pub use self::segment::segment_number;
 use self::segment::{
-    HEADER_BYTES, Header, UNFINISHED, marker_name, marker_number, segment_name, segment_number, snapshot_name,
+    HEADER_BYTES, Header, UNFINISHED, marker_name, marker_number, segment_name, snapshot_name,
 };
 use self::spare::Spare;
 use crate::amnesia::KnownWrites;

@@ -4,6 +4,7 @@ use raftlab_core::{Body, Command, Index, LogId, Message, NodeId, Raft, Role, Tim
 use raftlab_model::{Event, Fault, HostBug, Tick, replaces};
 use raftlab_node::disk::{Disk as _, MemoryDisk};
 use raftlab_node::node::{self, Reply, Request, RequestId};
+use raftlab_node::wal::segment_number;
 
 use super::host_bugs;
 use super::stepped_node::{DiskWrite, Effects, Impossible, SteppedNode, written_part};
@@ -345,9 +346,10 @@ impl SteppedNode {
     fn flip_bit(&mut self, effects: &mut Effects) -> Outcome {
         let disk = self.stop_process(effects)?;
         let io = |error: std::io::Error| Impossible(error.to_string());
-        let name = disk.names().map_err(io)?.pop().unwrap_or_default();
+        let mut names = disk.names().map_err(io)?.into_iter();
+        let name = names.rfind(|name| segment_number(name).is_some()).unwrap_or_default();
         let damaged = disk.with_changed_file(&name, |bytes| {
-            if let Some(last) = bytes.iter_mut().rev().find(|byte| **byte != 0) {
+            if let Some(last) = bytes.iter_mut().rev().find(|byte| **byte != u8::MAX) {
                 *last ^= 1 << 7;
             }
         });

@@ -2,6 +2,7 @@
 
 mod etcd;
 mod hashicorp;
+mod language;
 mod other_clients;
 mod support;
 mod verdicts;

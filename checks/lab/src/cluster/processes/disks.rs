@@ -84,6 +84,22 @@ fn replace_files(from: &Path, to: &Path) -> io::Result<()> {
     files.iter().try_for_each(|file| fs::copy(file.path(), to.join(file.file_name())).map(drop))
 }
 
+/// Flips the lowest bit of the middle one of the bytes that are not 0, in the log of another system. Damage at the end
+/// would pass for an interrupted write. Returns the file and the offset, or `None` if there is no such byte.
+///
+/// # Errors
+///
+/// If the file cannot be read or written.
+pub fn flip_bit(path: &Path) -> Result<Option<String>, Failure> {
+    let failed = |error: io::Error| Failure::at(path, &error);
+    let mut bytes = fs::read(path).map_err(failed)?;
+    let used: Vec<_> = (0..bytes.len()).filter(|at| bytes[*at] != 0).collect();
+    let Some(&at) = used.get(used.len() / 2) else { return Ok(None) };
+    bytes[at] ^= 1;
+    fs::write(path, bytes).map_err(failed)?;
+    Ok(Some(format!("{}, byte {at}", path.file_name().unwrap_or_default().display())))
+}
+
 /// Returns `log-2` in a server's directory, or the next name that does not exist.
 fn beside(data_dir: &Path) -> PathBuf {
     let names = (2..).map(|number: u32| data_dir.join(format!("log-{number}")));

@@ -3,11 +3,13 @@
 use std::sync::Arc;
 
 use raftlab_check::failure::Failure;
+use raftlab_node::wal::Damage;
 
+use super::node::Node;
 use super::system::System;
 use super::{Processes, disks};
 use crate::cluster::backend::{Backend, Request};
-use crate::scenario::{Injection, Proposal};
+use crate::scenario::{DataFault, Injection, Proposal};
 
 /// Injects a fault, or removes all faults. Returns details for people, if there are any.
 pub async fn inject<S: System>(
@@ -28,6 +30,12 @@ pub async fn inject<S: System>(
             processes.update(name, |server| server.wal_dir = Some(moved));
             processes.outside.heal_disk(name);
             return Ok(to.is_none().then_some(text));
+        }
+        // Only raftlab's own log has a known format.
+        Injection::Data(server, DataFault::Rot(Damage::Bit)) if S::NAME != Node::NAME => {
+            let log = S::files(&processes.server(server)?).into_iter().next();
+            let flipped = log.map(|log| disks::flip_bit(&log)).transpose()?.flatten();
+            return flipped.map(Some).ok_or_else(|| Failure::data(format!("{server} has no log yet")));
         }
         Injection::Data(name, fault) => {
             let server = processes.server(name)?;

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use raftlab_check::failure::Failure;
 use raftlab_core::NodeId;
 use raftlab_node::chaos::{Delivery, Direction, DiskFault, Fault as Counter, FaultCounters, Links};
+use raftlab_node::wal::Damage;
 use raftlab_units::micros;
 use rustix::process::Signal;
 
@@ -18,7 +19,7 @@ pub use self::proxy::{listen, source};
 use super::Processes;
 use super::system::System;
 use crate::cluster::lock::lock;
-use crate::scenario::{Command, Fault, Injection, Scenario};
+use crate::scenario::{Command, DataFault, Fault, Injection, Scenario};
 
 /// Time after which TCP sends a lost segment again. This is the minimum on Linux.
 const RETRANSMITS_AFTER: Duration = Duration::from_millis(200);
@@ -110,6 +111,9 @@ fn why_impossible(fault: &Fault) -> Option<&'static str> {
         Fault::EditCluster { server, initial_voters } if initial_voters[..] != [*server] => {
             "after its first start, it ignores --initial-cluster"
         }
+        Fault::Data(_, fault) if *fault != DataFault::Rot(Damage::Bit) => {
+            "the lab knows only raftlab's own files"
+        }
         Fault::Propose(_) => "a server must be a member before its first start",
         _ => return None,
     })
@@ -129,9 +133,14 @@ pub fn check_machine(scenario: &Scenario) -> Result<(), Failure> {
         )
     };
     match scenario.steps.iter().find(|step| needs_tracer(&step.command)) {
-        Some(step) => disk::check().map_err(|missing| Failure::data(format!("`{}` {missing}", step.command))),
+        Some(step) => check_tracer(&format!("`{}`", step.command)),
         None => Ok(()),
     }
+}
+
+/// Checks that this machine can trace processes, which `fault` needs.
+pub(super) fn check_tracer(fault: &str) -> Result<(), Failure> {
+    disk::check().map_err(|missing| Failure::data(format!("{fault} {missing}")))
 }
 
 /// Injects a fault, or removes all faults.

@@ -57,7 +57,7 @@ pub fn operate(arguments: &[OsString]) -> Option<u8> {
         let reply = Conversation::begin(connection, &request).await.ok()?.next().await;
         Some(match reply {
             Ok(Reply::Done(response)) => {
-                println!("{response}");
+                println!("{}", raftlab_units::untrusted::printable(&response));
                 exit::OK
             }
             _ if to.is_some() => return None,

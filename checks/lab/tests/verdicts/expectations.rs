@@ -50,15 +50,11 @@ fn a_leader_change_needs_another_leader_after_the_wait_began() {
 
 #[test]
 fn a_leader_that_is_elected_again_is_neither_a_change_nor_the_same() {
-    // n1 steps down while n2 is paused. Its clock is fast, so it is the first to start an election.
-    let again = "kill n3\nskew n1 500%\npause n2 2s\n";
-    nearly(
-        "again",
-        "",
-        &format!("{again}expect 1 leader change within 8s"),
-        "skew n1 100%\nwait 8s\npropose move-leader n2",
-    );
-    nearly("same", "", &format!("{again}expect same leader for 8s"), "skew n1 100%\nwait 8s");
+    // n2 deposes n1, but lacks an entry, so only n1 can win.
+    let again = "kill n3\nisolate n2\nput x 2 to n1\nwait 200ms\nheal\ntimeout n2\n";
+    let (flags, change) = ("--pre-vote false", "expect 1 leader change within 20s");
+    nearly("again", flags, &format!("{again}{change}"), "wait 20s\npropose move-leader n2");
+    nearly("same", flags, &format!("{again}expect same leader for 20s"), "wait 20s");
 }
 
 #[test]

@@ -21,6 +21,7 @@ mod share;
 mod shown;
 mod simulated;
 mod validate;
+mod verdicts;
 mod web_limits;
 
 use std::path::{Path, PathBuf};

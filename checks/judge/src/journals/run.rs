@@ -1,6 +1,6 @@
 //! Replays all servers of a run together, in the order of real time.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,6 +19,7 @@ use super::report::{Finding, Kind, Report, Totals};
 use super::sent_messages::SentMessages;
 use super::server::{Divergence, RecordedOutcome, Server, StepResult};
 use super::state_machine::StateMachine;
+use super::writes::Writes;
 
 /// Number of steps between two checks of the whole cluster.
 const FULL_CHECK_INTERVAL: u64 = 10_000;
@@ -36,6 +37,9 @@ pub struct Run {
     pub(super) state_machines: BTreeMap<NodeId, StateMachine>,
     pub(super) applied_log: AppliedLog,
     pub(super) sent: SentMessages,
+    pub(super) writes: Writes,
+    /// Real time of the record that is being replayed, in microseconds.
+    pub(super) now_us: u64,
     /// Results of the checks.
     pub checks: PropertyChecks,
     pub(super) totals: Totals,
@@ -50,8 +54,8 @@ pub struct Run {
     findings: Vec<Finding>,
     /// Initial voters of the cluster.
     initial_voters: Option<Voters>,
-    /// True if servers were restarted with other initial voters on purpose. Then a difference is no error.
-    has_other_initial_voters: bool,
+    /// Servers that were started with other initial voters on purpose.
+    edited: BTreeSet<NodeId>,
     has_host_bugs: bool,
     without: Option<Rule>,
     /// Number of replayed steps at which the whole cluster is checked next.
@@ -88,6 +92,14 @@ impl Run {
     /// Fails if a journal is missing or incomplete.
     pub fn open(dir: &Path, options: &Options) -> Result<Run, InputError> {
         let (found, steps) = read::find(dir, &options.killed)?;
+        for (id, starts) in &options.starts {
+            if found.get(id).map_or(0, |incarnations| incarnations.len() as u64) < *starts {
+                return Err(InputError::Missing(
+                    journal::name(*id, *starts),
+                    "the run started this incarnation",
+                ));
+            }
+        }
         let incarnations = found.values().map(|incarnations| incarnations.len() as u64).sum();
         let totals = Totals { servers: found.len() as u64, incarnations, ..Totals::default() };
         let journals =
@@ -124,13 +136,15 @@ impl Run {
             state_machines: BTreeMap::new(),
             applied_log: AppliedLog::default(),
             sent: SentMessages::default(),
+            writes: Writes::new(options.keys.clone()),
+            now_us: 0,
             checks: PropertyChecks::default(),
             findings: Vec::new(),
             totals,
             figures: None,
             events: None,
             initial_voters: None,
-            has_other_initial_voters: options.has_other_initial_voters,
+            edited: options.edited.clone(),
             has_host_bugs: options.has_host_bugs,
             without: options.without,
             highest_commit: Index(0),
@@ -194,6 +208,7 @@ impl Run {
 
     /// Returns the report. `stopped` is the reason if the replay stopped early.
     pub fn report(mut self, stopped: Option<Stop>, took: Duration) -> Report {
+        let writes = stopped.is_none().then_some(self.writes.list);
         match stopped {
             Some(Stop::Input(error)) => self.findings.push(Finding::of_input(&error)),
             Some(Stop::Diverged(finding)) => self.findings.push(finding),
@@ -214,7 +229,7 @@ impl Run {
         }
         let figures = self.figures.take().unwrap_or_default();
         let events = self.events.take().unwrap_or_default();
-        Report { figures, events, ..Report::new(self.findings, &self.checks, self.totals, took) }
+        Report { figures, events, writes, ..Report::new(self.findings, &self.checks, self.totals, took) }
     }
 
     /// Returns the server whose next record is the earliest.
@@ -268,6 +283,7 @@ impl Run {
     fn take(&mut self, id: NodeId) -> Result<(), Stop> {
         let Some(journal) = self.journals.get_mut(&id) else { return Ok(()) };
         let at = journal.position(id);
+        self.now_us = journal.real();
         match journal.pop()? {
             Some(Record::CoreStart(began)) => self.start(at, &began),
             Some(Record::Step(taken, Some(outcome))) => {
@@ -304,7 +320,7 @@ impl Run {
         if config.initial_membership().voters().contains(id) {
             let initial_voters =
                 self.initial_voters.get_or_insert_with(|| began.config.initial_voters.clone());
-            if *initial_voters != began.config.initial_voters && !self.has_other_initial_voters {
+            if *initial_voters != began.config.initial_voters && !self.edited.contains(&id) {
                 return Err(InputError::OtherInitialVoters(file()).into());
             }
         }

@@ -15,6 +15,7 @@ use super::clock::seconds;
 use super::files::{EventLine, FaultLine, RunDocument, SCHEMA, ScenarioDocument, Second};
 use super::measured;
 use super::sample::Sample;
+use crate::cluster::load;
 use crate::scenario::{Command, Operate, Scenario, Violation};
 use raftlab_judge::history::{Action, History, HistoryError, Operation};
 
@@ -56,6 +57,8 @@ pub struct Run {
     pub scenario: Option<ScenarioDocument>,
     /// Longest time without a successful operation of any client, in microseconds.
     pub longest_pause_us: Option<u64>,
+    /// Time at which a client first gave up on a write after its whole timeout, in microseconds.
+    pub first_timeout_us: Option<u64>,
     /// Results of measurements, if there were any.
     pub measured: Option<measured::Document>,
     /// Panics in the servers' logs, with file and line.
@@ -179,7 +182,7 @@ pub fn read(dir: &Path) -> Result<Run, Failure> {
         run.steps = scenario.steps.into_iter().map(|step| step.command).collect();
         run.requests = requests(&run.steps, &history);
     } else {
-        let own = history.iter().filter(|own| !own.key.starts_with("load/")).take(REQUESTS_MAX);
+        let own = history.iter().filter(|own| !own.key.starts_with(load::KEY_PREFIX)).take(REQUESTS_MAX);
         run.requests = own.map(|own| (String::new(), own.clone())).collect();
     }
     if dir.join("scenario.json").exists() {
@@ -192,6 +195,12 @@ pub fn read(dir: &Path) -> Result<Run, Failure> {
         history.iter().filter(|own| own.is_done()).filter_map(|own| own.end_us).collect();
     done.sort_unstable();
     run.longest_pause_us = done.windows(2).map(|two| two[1] - two[0]).max();
+    // Clients stop retrying a little before their timeout.
+    let patience_us = raftlab_units::micros(load::REQUEST_TIMEOUT) * 9 / 10;
+    let timeouts = history
+        .iter()
+        .filter_map(|own| own.gave_up_us.filter(|at| at.saturating_sub(own.start_us) >= patience_us));
+    run.first_timeout_us = timeouts.min();
     run.transcript = fs::read_to_string(dir.join("transcript.txt")).unwrap_or_default();
     if dir.join(measured::FILE).exists() {
         run.measured = whole(dir, measured::FILE, false, &mut run.files);
@@ -236,13 +245,14 @@ impl Run {
         names
     }
 
-    /// Returns false only if the run follows a scenario that sends no client requests.
+    /// Returns false only if the run follows a scenario that sends no client requests, and no person sent any.
     pub fn has_clients(&self) -> bool {
         let script = self.document.as_ref().and_then(|document| document.script.as_deref());
-        script.is_none_or(|script| {
-            let verbs = script.lines().filter_map(|line| line.split(' ').next());
-            verbs.into_iter().any(|verb| ["put", "get", "load", "measure"].contains(&verb))
-        })
+        self.operations.1 > 0
+            || script.is_none_or(|script| {
+                let verbs = script.lines().filter_map(|line| line.split(' ').next());
+                verbs.into_iter().any(|verb| ["put", "get", "load", "measure"].contains(&verb))
+            })
     }
 
     /// Converts a moment to seconds since the start of the run.

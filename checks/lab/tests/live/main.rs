@@ -3,7 +3,9 @@
 mod etcd;
 mod hashicorp;
 mod language;
+mod other_clients;
 mod support;
+mod verdicts;
 
 use std::fs;
 use std::net::TcpListener;

@@ -62,6 +62,21 @@ pub enum ChaosRequest {
         #[serde(default)]
         jump_ms: i64,
     },
+    /// Lets the election timer fire now.
+    Timeout,
+    /// Sends a message now that a delayed link holds back, or drops it.
+    Message {
+        /// Name of the receiver.
+        peer: String,
+        /// Which of the messages to that receiver, from 1 for the oldest.
+        place: usize,
+        /// True if the message is dropped.
+        #[serde(default)]
+        drop: bool,
+    },
+    /// Cuts the power of the disk: writes that wait for a slow or stalled sync are lost, and no later one is made. Kill
+    /// the process afterwards.
+    Power,
     /// Ends all faults of links and disk, and sets the clock to normal speed.
     Heal,
 }
@@ -78,7 +93,10 @@ impl ChaosRequest {
             }
             ChaosRequest::Pause { ms } => is_possible_ms(*ms),
             ChaosRequest::Clock { jump_ms, .. } => is_possible_ms(jump_ms.unsigned_abs()),
-            ChaosRequest::Heal => true,
+            ChaosRequest::Timeout
+            | ChaosRequest::Message { .. }
+            | ChaosRequest::Power
+            | ChaosRequest::Heal => true,
         }
     }
 }

@@ -32,9 +32,9 @@ use std::collections::BTreeMap;
 use std::io;
 use std::net::{SocketAddr, UdpSocket};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{channel, sync_channel};
+use std::sync::{Arc, Weak};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
@@ -113,6 +113,8 @@ pub struct Handle {
     inputs: Inputs,
     shared: Arc<Shared>,
     known: KnownPeers,
+    /// The socket must close when the server ends, even if a handle remains.
+    port: Weak<Port>,
     /// Key from which the token for fault injection is derived; `None` if faults cannot be injected.
     fault_key: Option<Key>,
     command_bytes_max: usize,
@@ -146,6 +148,7 @@ enum Input {
     Snapshot(Event),
     Amnesia(Amnesia),
     Pause(Duration),
+    ElectionTimeout,
     Clock { rate_ppm: Option<u64>, jump_us: i64 },
     Stop,
 }
@@ -157,7 +160,7 @@ impl Input {
             Input::Request(..) => "ask",
             Input::Written(_) => "written",
             Input::Snapshot(_) => "snapshot",
-            Input::Pause(_) | Input::Clock { .. } => "fault",
+            Input::Pause(_) | Input::ElectionTimeout | Input::Clock { .. } => "fault",
             Input::Stop | Input::Amnesia(_) => "stop",
         }
     }
@@ -218,7 +221,7 @@ impl Process {
             threads.push(thread::spawn(move || transport::deliver_delayed(&delayed, &port, &core)));
         }
         let (known, transport) = (port.known(), Transport::new(Arc::clone(&port)));
-        let listener = Listener::new(port);
+        let (port, listener) = (Arc::downgrade(&port), Listener::new(port));
         // If writes never wait for a disk, other threads would only cost time: a hand-over takes longer than a write.
         // Fault injection needs the other threads, because it delays messages and disk writes.
         let is_single_threaded = !chaos && !wal.disk().sync_takes_time();
@@ -261,7 +264,7 @@ impl Process {
         });
         let command_bytes_max = limits.command_bytes_max();
         let fault_key = chaos.then_some(key);
-        let handle = Handle { inputs, shared, known, fault_key, command_bytes_max };
+        let handle = Handle { inputs, shared, known, port, fault_key, command_bytes_max };
         Ok(Process { handle, recovery, core, threads })
     }
 
@@ -446,6 +449,17 @@ impl Handle {
                 let rate_ppm = rate_percent.map(rate_ppm).transpose()?;
                 self.send_input(Input::Clock { rate_ppm, jump_us: jump_ms.saturating_mul(1000) })?;
             }
+            ChaosRequest::Timeout if self.status().leader == Some(self.shared.server) => {
+                return Err(ChaosError::NoTimer);
+            }
+            ChaosRequest::Timeout => self.send_input(Input::ElectionTimeout)?,
+            ChaosRequest::Message { peer, place, drop } => {
+                let (to, port) = (server_name(peer)?, self.port.upgrade().ok_or(ChaosError::Stopped)?);
+                if !place.checked_sub(1).is_some_and(|place| port.release(to, place, *drop)) {
+                    return Err(ChaosError::NoMessage(self.shared.server, to));
+                }
+            }
+            ChaosRequest::Power => self.shared.profile.cut_power()?,
             ChaosRequest::Heal => {
                 self.shared.links.heal();
                 self.shared.profile.set(DiskFault::default())?;

@@ -183,14 +183,12 @@ impl PropertyChecks {
         let leader = &servers[&id];
         let after = after.max(leader.raft.log().base().index).max(applied_log.summarized_to());
         let own = leader.ghosts();
-        // The server that applied most represents the others. Another property checks that all of them
-        // applied the same entries.
-        let most =
-            servers.iter().filter(|(other, _)| **other != id).max_by_key(|(_, other)| other.highest_applied);
+        // The server that applied most represents all of them, and may be the leader before a restart. Another property
+        // checks that all of them applied the same entries.
+        let most = servers.iter().max_by_key(|(_, server)| server.highest_applied);
         self.check(When::Leader, |property| {
             let Check::Pair(judge) = property.check else { return Ok(()) };
-            let others = servers.iter().filter(|(other, _)| **other != id);
-            others.into_iter().try_for_each(|(other, server)| {
+            servers.iter().try_for_each(|(other, server)| {
                 let mut ghosts = server.ghosts();
                 if most.is_some_and(|(most, _)| most == other) {
                     (ghosts.applied, ghosts.committed_in) = applied_log.window(after, server.highest_applied);

@@ -93,12 +93,7 @@ pub const VERBS: &[Verb] = &[
     verb(Group::Fault, "kill", "kill SERVER", "kills a process, as kill -9 does"),
     verb(Group::Fault, "stop", "stop SERVER", "stops a process in an orderly way"),
     verb(Group::Fault, "start", "start n1|all", "starts a stopped server, or all of them"),
-    verb(
-        Group::Fault,
-        "cut-power",
-        "cut-power SERVER|all",
-        "cuts the power: may lose unsynced writes (simulator)",
-    ),
+    verb(Group::Fault, "cut-power", "cut-power SERVER|all", "cuts the power: may lose unsynced writes"),
     verb(Group::Fault, "pause", "pause SERVER 500ms", "pauses a server"),
     verb(
         Group::Fault,
@@ -164,15 +159,15 @@ pub const VERBS: &[Verb] = &[
         Group::Fault,
         "deliver",
         "deliver n1 n2 [PLACE]",
-        "lets the oldest message from n1 to n2 arrive now, or the one at PLACE (simulator)",
+        "lets the oldest message from n1 to n2 arrive now, or the one at PLACE; on real processes, the link needs a delay",
     ),
     verb(
         Group::Fault,
         "drop",
         "drop n1 n2 [PLACE]",
-        "loses the oldest message from n1 to n2, or the one at PLACE (simulator)",
+        "loses the oldest message from n1 to n2, or the one at PLACE; on real processes, the link needs a delay",
     ),
-    verb(Group::Fault, "timeout", "timeout SERVER", "lets an election timer fire now (simulator)"),
+    verb(Group::Fault, "timeout", "timeout SERVER", "lets an election timer fire now"),
     verb(Group::Fault, "heal", "heal", "removes all faults from links, disks and clocks"),
     verb(Group::Member, "add", "add n4", "starts a server, adds it as a learner, and makes it a voter"),
     verb(

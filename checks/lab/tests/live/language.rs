@@ -12,9 +12,6 @@ use crate::support::{Lab, all_output, fresh_dir, run_script};
 
 const EVERY_LINE: &str = include_str!("every-line.scenario");
 
-/// Lines that only the simulator can carry out.
-const SIMULATED: [&str; 4] = ["cut-power n1", "deliver n1 n2", "drop n1 n2", "timeout n1"];
-
 fn runs_on_processes(scenario: &Scenario) -> bool {
     On::Udp.launcher().why_unsupported(scenario, &[]).is_none()
 }
@@ -26,11 +23,7 @@ fn every_verb_and_condition_is_in_a_scenario_for_real_processes() {
     let texts = library::SCENARIOS.iter().map(|(_, text)| *text).chain([EVERY_LINE]);
     let steps: Vec<_> =
         texts.map(parse).filter(runs_on_processes).flat_map(|scenario| scenario.steps).collect();
-    for line in SIMULATED {
-        assert!(!runs_on_processes(&parse(&format!("up 3\n{line}"))), "{line} is not refused before the run");
-    }
-    let lines: Vec<_> =
-        steps.iter().map(|step| step.command.to_string()).chain(SIMULATED.map(String::from)).collect();
+    let lines: Vec<_> = steps.iter().map(|step| step.command.to_string()).collect();
     for verb in VERBS {
         let is_used = lines.iter().any(|line| line.split(' ').next() == Some(verb.name));
         assert!(is_used, "add a line with `{}` to every-line.scenario", verb.name);
@@ -54,6 +47,18 @@ fn every_verb_works_on_real_processes() {
     let can_trace = raftlab_lab::cluster::processes::outside::check_machine(&fails).is_ok();
     let script = if can_trace { EVERY_LINE.to_string() } else { EVERY_LINE.replace("fail-write", "kill") };
     run_script(&fresh_dir("every-line"), "every-line", &script, "udp");
+}
+
+/// A sole server writes an entry, and its sync stalls. A kill leaves the entry in the page cache.
+#[test]
+fn a_power_cut_loses_an_unsynced_write_and_a_kill_does_not() {
+    for (fault, value) in [("kill", "new"), ("cut-power", "old")] {
+        let script = format!(
+            "up 1\nput x old as old\nexpect old done within 30s\nstall-disk n1\nput x new to n1\nwait 2s\n{fault} n1\nheal\n\
+             start n1\nexpect leader within 30s\nget x as read\nexpect read reads {value} within 30s\n"
+        );
+        run_script(&fresh_dir(&format!("unsynced-{fault}")), fault, &script, "udp");
+    }
 }
 
 /// Returns the block of shell commands in the README that contains `text`.

@@ -126,8 +126,6 @@ fn servers_join_and_leave_a_running_cluster() {
     cluster.run_ok(&["load", "--clients", "2", "--for", "500ms"]);
     let second = all_output(&cluster.run(&["up"]));
     assert!(second.contains("already running in runs/latest: stop it with `lab down`"), "{second}");
-    let timeout = all_output(&cluster.run(&["chaos", "timeout", "n2"]));
-    assert!(timeout.contains("only the simulator can do that"), "{timeout}");
     cluster.run_ok(&["add", "n4"]);
     assert_eq!(cluster.pids().len(), 4);
     let again = cluster.run(&["add", "n4"]);

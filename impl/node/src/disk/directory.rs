@@ -123,11 +123,11 @@ impl Disk for Directory {
     }
 
     fn create(&self, name: &str) -> io::Result<fs::File> {
-        OpenOptions::new().write(true).create_new(true).open(self.path.join(name))
+        OpenOptions::new().read(true).write(true).create_new(true).open(self.path.join(name))
     }
 
     fn open(&self, name: &str) -> io::Result<fs::File> {
-        OpenOptions::new().write(true).open(self.path.join(name))
+        OpenOptions::new().read(true).write(true).open(self.path.join(name))
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {

@@ -1,4 +1,4 @@
-//! Injected disk faults: slow and blocked syncs.
+//! Injected disk faults: slow and blocked syncs, and power cuts.
 //!
 //! A slow disk stays slow when its server restarts. So the fault is stored in a file next to the log. If the log moves
 //! to another directory, the fault stays behind, as if the log had moved to another disk.
@@ -6,6 +6,7 @@
 use std::fs;
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::io::{self, ErrorKind};
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
@@ -25,11 +26,22 @@ pub struct SharedDiskFault {
     /// File that stores the fault; `None` if fault injection is disabled.
     path: Option<PathBuf>,
     fault: Mutex<DiskFault>,
+    /// Writes since the last sync of a slow or stalled disk; `None` after a power cut. A healthy disk syncs too soon for
+    /// a power cut to hit.
+    unsynced: Mutex<Option<Vec<Overwritten>>>,
     /// False if syncs are disabled, so that a crash of the machine can lose data.
     syncs: bool,
     changed: Condvar,
     fired: Arc<FaultCounters>,
     is_stopping: Arc<AtomicBool>,
+}
+
+/// Bytes that an unsynced write has replaced.
+#[derive(Debug)]
+struct Overwritten {
+    file: fs::File,
+    offset: u64,
+    bytes: Vec<u8>,
 }
 
 /// Directory on a disk with injected faults.
@@ -63,6 +75,7 @@ impl SharedDiskFault {
         Ok(SharedDiskFault {
             path,
             fault: Mutex::new(fault),
+            unsynced: Mutex::new(Some(Vec::new())),
             syncs: true,
             changed: Condvar::new(),
             fired,
@@ -103,6 +116,28 @@ impl SharedDiskFault {
     /// Returns the current fault.
     pub fn fault(&self) -> DiskFault {
         *self.fault.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Takes back the writes that wait for a slow or stalled sync, and blocks all later writes and syncs.
+    ///
+    /// # Errors
+    ///
+    /// Returns the operating system's error.
+    pub fn cut_power(&self) -> io::Result<()> {
+        let mut unsynced = self.unsynced.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut newest_first = unsynced.take().into_iter().flatten().rev();
+        newest_first.try_for_each(|Overwritten { file, offset, bytes }| file.write_all_at(&bytes, offset))
+    }
+
+    /// Calls `operation` with the unsynced writes. After a power cut, waits for the end of the process instead.
+    fn with_power(&self, operation: impl FnOnce(&mut Vec<Overwritten>) -> io::Result<()>) -> io::Result<()> {
+        if let Some(unsynced) = &mut *self.unsynced.lock().unwrap_or_else(PoisonError::into_inner) {
+            return operation(unsynced);
+        }
+        while !self.is_stopping.load(Ordering::Relaxed) {
+            thread::sleep(STALL_POLL_INTERVAL);
+        }
+        Err(io::Error::other("the power was cut"))
     }
 
     /// Waits for as long as the current fault delays or blocks a sync.
@@ -207,11 +242,24 @@ impl Disk for FaultyDirectory {
 
 impl File for ProfiledFile {
     fn write_at(&mut self, offset: u64, bytes: &[u8]) -> io::Result<()> {
-        self.file.write_at(offset, bytes)
+        let is_slow = self.profile.fault() != DiskFault::default();
+        self.profile.with_power(|unsynced| {
+            if is_slow {
+                let mut old = vec![0; bytes.len()];
+                let len = self.file.read_at(&mut old, offset)?;
+                old.truncate(len);
+                unsynced.push(Overwritten { file: self.file.try_clone()?, offset, bytes: old });
+            }
+            self.file.write_all_at(bytes, offset)
+        })
     }
 
     fn sync(&mut self) -> io::Result<()> {
         self.profile.sync()?;
+        self.profile.with_power(|unsynced| {
+            unsynced.clear();
+            Ok(())
+        })?;
         if self.profile.syncs { self.file.sync() } else { Ok(()) }
     }
 }

@@ -7,7 +7,7 @@ use std::sync::mpsc::SyncSender;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use raftlab_core::{Message, NodeId, Term, Time};
+use raftlab_core::{Message, NodeId, Term, Time, Timer};
 use raftlab_node::chaos::Fault;
 use raftlab_node::clock::Clock;
 use raftlab_node::journal::Journal;
@@ -192,6 +192,10 @@ impl Core {
             Input::Pause(span) => {
                 self.shared.fired.increment(Fault::Pause);
                 thread::sleep(span);
+                return Ok(());
+            }
+            Input::ElectionTimeout => {
+                self.node.expire(Timer::Election, self.now());
                 return Ok(());
             }
             Input::Clock { rate_ppm, jump_us } => {

@@ -151,6 +151,12 @@ pub enum ChaosError {
     /// The peer is unknown, or it is this server.
     #[error("there is no link to {0}: name another server of the cluster")]
     NoPeer(NodeId),
+    /// The election timer cannot fire, because the server is the leader.
+    #[error("a leader has no election timer: choose a follower")]
+    NoTimer,
+    /// No such message from the first server to the second is on its way.
+    #[error("no such message is on its way: hold messages back first, with `link {0} {1} delay 300ms`")]
+    NoMessage(NodeId, NodeId),
     /// The link's probabilities or delays are out of range.
     #[error(
         "invalid link fault: drop and duplicate must be 0 to 1, and delay_ms and jitter_ms must not be negative"

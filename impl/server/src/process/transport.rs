@@ -10,7 +10,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
 use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, UdpSocket};
-use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Instant;
 
@@ -48,18 +48,21 @@ pub struct Transport {
     in_flight: BTreeMap<NodeId, InFlight>,
 }
 
-/// Datagram that a link fault delays, and when it is due.
+/// Request to the thread that delays datagrams.
 #[derive(Debug)]
-pub struct Delayed {
-    due: Instant,
-    datagram: Datagram,
+pub enum Delayed {
+    /// Holds back a datagram until this time.
+    Until(Instant, Datagram),
+    /// Takes out a held-back message: its receiver, and its place among those to it, from 0. The reply has its
+    /// destination and its bytes.
+    Take(NodeId, usize, Sender<(SocketAddr, Vec<u8>)>),
 }
 
 /// Delayed datagram.
 #[derive(Debug)]
-enum Datagram {
-    /// Outgoing datagram and its destination.
-    Out(SocketAddr, Vec<u8>),
+pub enum Datagram {
+    /// Outgoing datagram: the receiver of its message (`None` for a greeting), its destination, and its bytes.
+    Out(Option<NodeId>, SocketAddr, Vec<u8>),
     /// Received datagram and its length.
     In(Box<Received>, usize),
 }
@@ -93,6 +96,17 @@ impl Port {
         }
     }
 
+    /// Sends a message now that a link fault holds back, or drops it. `place` selects it: 0 is the oldest to this
+    /// receiver. Returns whether there was one.
+    pub fn release(&self, to: NodeId, place: usize, is_dropped: bool) -> bool {
+        let (reply, taken) = channel();
+        // Without a message, the thread drops `reply`.
+        let _ =
+            self.delay_queue.as_ref().map(move |queue| queue.send(Delayed::Take(to, place, reply)).is_ok());
+        let Ok((address, bytes)) = taken.recv() else { return false };
+        is_dropped || self.socket.send_to(&bytes, address).is_ok()
+    }
+
     /// Sends `server` a datagram without a message, to announce this server's incarnation (it grows with each start).
     fn greet(&self, server: NodeId) {
         self.send(server, None, &mut Vec::new());
@@ -122,9 +136,9 @@ impl Port {
                 let now = Instant::now();
                 for delay in delays {
                     self.shared.traffic.sent(kind, datagram.len());
-                    let datagram = Datagram::Out(address, datagram.to_vec());
+                    let datagram = Datagram::Out(kind.map(|_| to), address, datagram.to_vec());
                     // This fails only if the thread that delivers delayed datagrams has ended, at shutdown.
-                    let _ = delay_queue.send(Delayed { due: now + delay, datagram });
+                    let _ = delay_queue.send(Delayed::Until(now + delay, datagram));
                 }
             }
         }
@@ -162,7 +176,7 @@ impl Port {
                 let now = Instant::now();
                 for delay in delays {
                     let datagram = Datagram::In(Box::new(received.clone()), bytes.len());
-                    let _ = delay_queue.send(Delayed { due: now + delay, datagram });
+                    let _ = delay_queue.send(Delayed::Until(now + delay, datagram));
                 }
             }
         }
@@ -343,10 +357,22 @@ pub fn deliver_delayed(delayed: &Receiver<Delayed>, port: &Port, core: &Inputs) 
             .peek()
             .map_or(STOP_CHECK_INTERVAL, |Reverse((at, _))| at.saturating_duration_since(Instant::now()));
         match delayed.recv_timeout(wait.min(STOP_CHECK_INTERVAL)) {
-            Ok(Delayed { due: at, datagram }) => {
+            Ok(Delayed::Until(at, datagram)) => {
                 count += 1;
                 due.push(Reverse((at, count)));
                 waiting.insert(count, datagram);
+            }
+            Ok(Delayed::Take(to, place, reply)) => {
+                let is_wanted = |datagram: &Datagram| matches!(datagram, Datagram::Out(receiver, ..) if *receiver == Some(to));
+                let found = waiting
+                    .iter()
+                    .filter(|(_, datagram)| is_wanted(datagram))
+                    .nth(place)
+                    .map(|(count, _)| *count);
+                if let Some(Datagram::Out(_, address, bytes)) = found.and_then(|count| waiting.remove(&count))
+                {
+                    let _ = reply.send((address, bytes));
+                }
             }
             Err(RecvTimeoutError::Timeout) => {}
             Err(RecvTimeoutError::Disconnected) => return,
@@ -354,7 +380,7 @@ pub fn deliver_delayed(delayed: &Receiver<Delayed>, port: &Port, core: &Inputs) 
         while due.peek().is_some_and(|Reverse((at, _))| *at <= Instant::now()) {
             let datagram = due.pop().and_then(|Reverse((_, count))| waiting.remove(&count));
             match datagram {
-                Some(Datagram::Out(address, bytes)) => _ = port.socket.send_to(&bytes, address),
+                Some(Datagram::Out(_, address, bytes)) => _ = port.socket.send_to(&bytes, address),
                 Some(Datagram::In(received, bytes)) => {
                     if let Some(input) = port.accept(*received, bytes) {
                         deliver(core, input, &port.shared);

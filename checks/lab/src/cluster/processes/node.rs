@@ -31,7 +31,7 @@ use crate::cluster::lock::lock;
 use crate::cluster::recording::JOURNALS;
 use crate::cluster::simulated::spec;
 use crate::run::metrics;
-use crate::scenario::{Command, Fault, Injection, Proposal, Scenario};
+use crate::scenario::{Injection, Proposal};
 
 /// Delay before reconnecting to a server whose event stream ended or could not be opened.
 const RECONNECT_AFTER: Duration = Duration::from_millis(30);
@@ -62,17 +62,6 @@ impl System for Node {
 
     fn new(_: &[String]) -> Result<Node, Failure> {
         Ok(Node::default())
-    }
-
-    fn why_unsupported(scenario: &Scenario, _: &[String]) -> Option<String> {
-        scenario.steps.iter().find_map(|step| match &step.command {
-            Command::Fault(
-                fault @ (Fault::CutPower(_) | Fault::Deliver { .. } | Fault::Drop { .. } | Fault::Timeout(_)),
-            ) => Some(format!(
-                "`{fault}` is not applicable to real processes: run the scenario without `--on udp`"
-            )),
-            _ => None,
-        })
     }
 
     fn arguments(processes: &Processes<Node>, name: NodeId, server: &Server) -> Result<Vec<String>, Failure> {
@@ -187,9 +176,20 @@ impl System for Node {
                 tell(processes, server, &ChaosRequest::Clock { rate_percent: None, jump_ms }).await
             }
             Injection::Heal => heal(processes).await,
-            _ => Err(Failure::data(
-                "only the simulator can do that: write it into a scenario, and `lab run` it without `--on udp`",
-            )),
+            Injection::Timeout(server) => tell(processes, server, &ChaosRequest::Timeout).await,
+            Injection::Deliver(from, to, place) | Injection::Drop(from, to, place) => {
+                let drop = matches!(injection, Injection::Drop(..));
+                tell(processes, from, &ChaosRequest::Message { peer: to.to_string(), place, drop }).await
+            }
+            Injection::CutPower(server) if processes.is_up(server) => {
+                // A server that does not answer is still starting, and has acknowledged nothing.
+                let _ = tell(processes, server, &ChaosRequest::Power).await;
+                processes.inject(Injection::Kill(server)).await.map(drop)
+            }
+            Injection::CutPower(_) => Ok(()),
+            Injection::Kill(_) | Injection::MoveLog(..) | Injection::Data(..) | Injection::Propose(_) => {
+                unreachable!("these faults are the same for all systems")
+            }
         }
     }
 

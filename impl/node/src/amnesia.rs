@@ -17,12 +17,14 @@
 //! Followers send each other no Raft messages, so servers also exchange *greetings*: datagrams without a message.
 //!
 //! **No false alarms.** A write is announced only after its sync. And truncating conflicting entries is one more write,
-//! which takes back none of the earlier ids.
+//! which takes back none of the earlier ids. If a peer has only seen a server start with an empty directory, as after a
+//! missing mount, then the server may return with its older log.
 //!
 //! # What cannot be detected
 //!
 //! A loss is detected only by a peer that is running and reachable, and that heard of a lost write. Until then, the
-//! server runs, and peers that know no better count its votes. So these losses go unnoticed:
+//! server runs, and peers that know no better count its votes. So these losses go unnoticed, or are noticed only
+//! after an acknowledged write is gone:
 //!
 //! - The cluster has one server, or all servers lose their directories together.
 //! - The reachable peers have never heard from the server: they were down or cut off since its first start, or since
@@ -31,7 +33,8 @@
 //! - The witness crashes before it saves what it heard. It saves with its next write, at once if the writer's
 //!   incarnation is new to it, and otherwise within an election timeout.
 //!
-//! Copies of all directories fit together only if all servers were stopped while the copies were made.
+//! Copies of all directories fit together only if all servers were stopped while the copies were made. To start from
+//! others, accepting the loss, every server must [forget its peers](AmnesiaGuard::forget_peers) once.
 
 use std::collections::BTreeMap;
 
@@ -117,6 +120,11 @@ struct Contact {
 }
 
 impl WriteId {
+    /// Returns whether `other` is no more than the creation of a log that is younger than this write.
+    fn predates_empty_log(self, other: WriteId) -> bool {
+        other.number == 1 && (1..other.incarnation).contains(&self.incarnation)
+    }
+
     /// Returns whether a log with this write also has `other`, judging by the two ids alone.
     fn implies(self, other: WriteId) -> bool {
         other == WriteId::default() || self.incarnation == other.incarnation && self.number >= other.number
@@ -154,7 +162,7 @@ impl KnownWrites {
 
 impl AmnesiaGuard {
     /// Creates the guard of a server that has just opened its log. Makes the first write if the log is new.
-    /// `incarnation` must differ from that of every earlier start, also of those whose directory was lost.
+    /// `incarnation` must be higher than that of every earlier start, also of those whose directory was lost.
     ///
     /// # Errors
     ///
@@ -176,18 +184,28 @@ impl AmnesiaGuard {
         })
     }
 
+    /// Forgets all writes of peers, so that this server accepts them with whatever data they have now. This is unsafe:
+    /// acknowledged writes may be lost.
+    pub fn forget_peers(&mut self) {
+        self.known.peers.values_mut().for_each(|write| *write = WriteId::default());
+        self.unsaved.clone_from(&self.known.peers);
+        self.save_at = Some(Time(0));
+    }
+
     /// Returns the claims for a datagram that is sent to `peer` now.
     pub fn send(&mut self, peer: NodeId, now: Time) -> Claims {
         let last = self.known.last();
         let contact = self.contacts.entry(peer).or_default();
         (contact.told, contact.is_urgent) = (Some((now, last)), false);
-        // Until the peer says what it knows, or if it is about to learn of a new incarnation, the best guess is the
-        // incarnation before the last.
-        let earlier = if [0, last.incarnation].contains(&contact.knows.incarnation) {
-            self.known.own.iter().nth_back(1).copied().unwrap_or_default()
-        } else {
-            self.known.last_of(contact.knows.incarnation)
+        let own = &self.known.own;
+        let earlier = match own.iter().rfind(|write| write.incarnation == contact.knows.incarnation) {
+            Some(write) if *write != last => Some(write),
+            // The peer knows of a log that this server has never had.
+            None if contact.knows != WriteId::default() => own.first(),
+            // After a restart, the peer most likely knows of the previous incarnation. This saves a round trip.
+            _ => own.iter().nth_back(1),
         };
+        let earlier = earlier.copied().unwrap_or_default();
         Claims { last, earlier, of_receiver: self.known.peers.get(&peer).copied().unwrap_or_default() }
     }
 
@@ -202,18 +220,20 @@ impl AmnesiaGuard {
         Claims { last, earlier, of_receiver }: Claims,
         now: Time,
     ) -> Result<bool, Amnesia> {
-        if !self.known.last_of(of_receiver.incarnation).implies(of_receiver) {
+        let is_harmless = self.known.own.first().is_some_and(|first| first.predates_empty_log(of_receiver));
+        if !is_harmless && !self.known.last_of(of_receiver.incarnation).implies(of_receiver) {
             return Err(Amnesia { server: self.server, witness: peer, lost: of_receiver });
         }
         let known = self.known.peers.get(&peer).copied().unwrap_or_default();
         // If the process that made the known write announces an earlier one, its datagram was only overtaken.
-        let is_intact = incarnation == known.incarnation || last.implies(known) || earlier.implies(known);
+        let is_intact = incarnation == known.incarnation
+            || [last, earlier].iter().any(|write| write.implies(known) || write.predates_empty_log(known));
         let contact = self.contacts.entry(peer).or_default();
         contact.knows = of_receiver;
         // A server that has not joined, and has made only its first write, has nothing to lose. It may start anew.
         let matters = |write: WriteId| write.number > 1 || self.members.contains(&peer);
         let own = self.known.last();
-        contact.is_urgent |= !is_intact || matters(own) && of_receiver.incarnation != own.incarnation;
+        contact.is_urgent |= !is_intact || matters(own) && of_receiver.incarnation < own.incarnation;
         if is_intact && matters(last) && last.number > known.number {
             self.known.peers.insert(peer, last);
             self.unsaved.insert(peer, last);

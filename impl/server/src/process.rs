@@ -96,6 +96,8 @@ pub struct Options {
     pub record: Option<PathBuf>,
     /// Accepts initial members that differ from those of the first start. Unsafe: two majorities may share no server.
     pub allow_other_members: bool,
+    /// Forgets which writes the peers had synced. Unsafe: a peer that has lost data is accepted.
+    pub forget_peers: bool,
 }
 
 /// A running server.
@@ -189,8 +191,14 @@ impl Process {
         initial_members::check(&options.data_dir, &options.config, options.allow_other_members)?;
         let socket = open_socket(listen).map_err(|error| StartError::Listen { address: listen, error })?;
         let incarnation = incarnation::next(&options.data_dir)?;
-        let amnesia =
+        let mut amnesia =
             AmnesiaGuard::start(&mut wal, incarnation, options.settings.timing).map_err(OpenError::from)?;
+        if options.forget_peers {
+            tracing::warn!(
+                "peers that have lost data are accepted: remove --unsafe-forget-peers before the next start"
+            );
+            amnesia.forget_peers();
+        }
         let codec = Codec::new(options.cluster, own, incarnation, key.clone(), options.limits);
         let store = Store::new(SESSIONS_MAX, Peers::default());
         let seed = options.settings.seed;

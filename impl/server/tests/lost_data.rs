@@ -49,16 +49,15 @@ fn an_empty_server_elects_no_leader_and_is_replaced() {
     let (peer, http) = (cluster.peers[1], cluster.http[1]);
     cluster.peers.push(peer);
     cluster.http.push(http);
-    let others = format!("n1={},n3={}", cluster.peers[0], cluster.peers[2]);
-    let mut new_server = cluster.command(3);
-    cluster.start_with(
-        3,
-        new_server.args(["--initial-cluster-state", "existing", "--initial-cluster", &others]),
-    );
     cluster.request(
         "/v1/members",
         &json!({"op": "add-learner", "server": "n4", "peer": peer, "http": http}).to_string(),
     );
+    let mut new_server = cluster.command(1);
+    new_server
+        .args(["--name", "n4", "--initial-cluster-state", "existing", "--data-dir"])
+        .arg(cluster.data_dir(3));
+    cluster.start_with(3, &mut new_server);
     cluster.request("/v1/members", r#"{"op":"promote","server":"n4"}"#);
 }
 
@@ -82,6 +81,37 @@ fn a_follower_from_an_old_copy_exits_and_returns_with_its_own_directory() {
     fs::rename(&own, &dir).unwrap();
     cluster.start_one(follower);
     put(&cluster, "newer");
+}
+
+#[test]
+fn a_majority_from_old_copies_starts_only_if_the_loss_is_accepted() {
+    let mut cluster = Cluster::start("backups", &[]);
+    put(&cluster, "old");
+    (0..3).for_each(|at| assert_eq!(cluster.terminate(at), Some(0)));
+    (0..2).for_each(|at| copy(&cluster.data_dir(at), &cluster.dir.join(format!("copy-{at}"))));
+    (0..3).for_each(|at| cluster.start_one(at));
+    put(&cluster, "new");
+    // Once n3 has led, it has heard of the others' writes.
+    if cluster.wait_for_leader() != 2 {
+        cluster.request("/v1/members", r#"{"op":"move-leader","to":"n3"}"#);
+        wait_for("n3 to lead", || cluster.leader().filter(|leader| *leader == 2));
+    }
+    put(&cluster, "newer");
+    (0..3).for_each(|at| assert_eq!(cluster.terminate(at), Some(0)));
+    cluster.start_one(2);
+    for at in 0..2 {
+        fs::remove_dir_all(cluster.data_dir(at)).unwrap();
+        copy(&cluster.dir.join(format!("copy-{at}")), &cluster.data_dir(at));
+        cluster.start_one(at);
+        assert_eq!(cluster.wait_for_end(at), LOST_DATA);
+    }
+    assert_eq!(cluster.terminate(2), Some(0));
+    for flags in [vec!["--unsafe-forget-peers".to_string()], Vec::new()] {
+        cluster.flags = flags;
+        (0..3).for_each(|at| cluster.start_one(at));
+        put(&cluster, "again");
+        (0..3).for_each(|at| assert_eq!(cluster.terminate(at), Some(0)));
+    }
 }
 
 #[test]

@@ -53,6 +53,7 @@ fn options(id: u64, peers: &Peers, dir: &Path, disk_io: DiskIo, incarnation: u64
         chaos: false,
         record: None,
         allow_other_members: false,
+        forget_peers: false,
     }
 }
 

@@ -6,7 +6,9 @@ use raftlab_core::{Change, NodeId};
 use raftlab_node::chaos::LinkFault;
 use raftlab_node::kv::Operation;
 use raftlab_node::wal::Damage;
-use raftlab_sim::{ClientRequest, ClientResponse, HostBugs, JoinMode, NoBugs, Refusal, Spec, World};
+use raftlab_sim::{
+    ClientRequest, ClientResponse, Durations, HostBugs, JoinMode, NoBugs, NoObserver, Refusal, Spec, World,
+};
 
 use crate::clients::{request, run_for};
 use crate::support::{SECOND, elect_leader, servers, spec, start_cluster};
@@ -143,6 +145,29 @@ fn a_server_returns_once_its_disk_is_mounted_again() {
     put(&mut world, "2");
     run_for(&mut world, SECOND);
     assert_eq!(world.status(victim).unwrap().applied, world.status(leader).unwrap().applied);
+}
+
+/// The mount is missing while only a server runs that has never heard of the real disk.
+#[test]
+fn an_empty_start_that_wrote_nothing_does_not_discredit_the_real_disk() {
+    let mut world = World::new(8, spec(), Durations::default(), Box::new(NoObserver));
+    let (victim, late) = (NodeId(2), NodeId(5));
+    servers(5).into_iter().for_each(|id| world.add(id, JoinMode::InitialVoters(servers(5))));
+    servers(4).into_iter().for_each(|id| world.start(id).unwrap());
+    elect_leader(&mut world);
+    put(&mut world, "1");
+    servers(4).into_iter().for_each(|id| _ = world.stop(id));
+    world.copy_disk(victim);
+    world.wipe_disk(victim);
+    [victim, late].into_iter().for_each(|id| world.start(id).unwrap());
+    run_for(&mut world, 3 * SECOND);
+    world.stop(victim);
+    world.restore_disk(victim);
+    // A majority needs both of them.
+    [NodeId(1), victim].into_iter().for_each(|id| world.start(id).unwrap());
+    elect_leader(&mut world);
+    assert_eq!(get(&mut world), value("1"));
+    assert_eq!(refusal(&world, victim), None);
 }
 
 /// One peer knows only of an early incarnation, the other of the last one.

@@ -18,7 +18,7 @@ use crate::scenario::{DataFault, Fault, Proposal, Target};
 pub const LEADS_WITHIN: Duration = Duration::from_secs(5);
 
 /// Counters that the run increases itself: the affected servers are down, and cannot count these faults.
-const FATAL: [&str; 3] = [KILL, POWER_CUT, DISK_ROT];
+const FATAL: [&str; 4] = [KILL, POWER_CUT, DISK_ROT, DISK_REPLACED];
 
 /// Counter of servers that were killed.
 const KILL: &str = "kill";
@@ -26,8 +26,11 @@ const KILL: &str = "kill";
 /// Counter of power cuts.
 const POWER_CUT: &str = "power_cut";
 
-/// Counter of logs that were damaged or replaced.
+/// Counter of logs that were damaged.
 const DISK_ROT: &str = "disk_rot";
+
+/// Counter of disks that were emptied, or replaced by an old copy.
+const DISK_REPLACED: &str = "disk_replaced";
 
 /// Injects a fault, or repairs one. If `is_required`, waits for a leader if the fault needs one, and the run fails if
 /// this fault never takes effect. Otherwise the run fails only if no fault of this kind ever takes effect.
@@ -199,7 +202,7 @@ fn about(fault: &Fault) -> (&'static str, Vec<&'static str>) {
         Fault::CutPower(_) => return ("crash", vec![POWER_CUT]),
         Fault::Data(_, DataFault::Copy) => ("copy", &[]),
         Fault::Data(_, DataFault::Rot(_)) => return ("rot", vec![DISK_ROT]),
-        Fault::Data(_, DataFault::Wipe | DataFault::Restore) => return ("replace", vec![DISK_ROT]),
+        Fault::Data(_, DataFault::Wipe | DataFault::Restore) => return ("replace", vec![DISK_REPLACED]),
         Fault::Pause { .. } => ("pause", &[Counter::Pause]),
         Fault::Partition { .. } | Fault::Isolate(_) => ("link", &[Counter::LinkCut]),
         Fault::Link { fault, .. } => {

@@ -295,14 +295,21 @@ fn leaders(run: &Run) -> Reason {
     }
 }
 
-/// Checks that the term of a server never decreases, not even by a restart.
+/// Checks that the term of a server never decreases, not even by a restart, unless a fault has replaced its disk.
 fn terms(run: &Run) -> Reason {
     let what = "terms never decrease";
-    let events = run.events.iter().map(|own| (own.event.server.as_str(), own.at_us, own.event.term));
-    let samples = run.samples.iter().filter_map(|own| Some((own.server.as_str(), own.at_us, own.term?)));
+    let replaced: Vec<_> = run.faults.iter().filter(|line| line.verb == "replace").collect();
+    let disk = |server: &str, at_us| {
+        replaced.iter().filter(|line| line.names(server) && line.at_us() <= at_us).count()
+    };
+    let on_disk = |(server, at_us, term)| ((server, disk(server, at_us)), at_us, term);
+    let events =
+        run.events.iter().map(|own| (own.event.server.as_str(), own.at_us, own.event.term)).map(on_disk);
+    let samples =
+        run.samples.iter().filter_map(|own| Some((own.server.as_str(), own.at_us, own.term?))).map(on_disk);
     // Events and samples arrive on different connections, and may overtake each other. So each list is checked by itself.
     let decrease = decrease(events).or_else(|| decrease(samples));
-    if let Some((server, at_us, before, after)) = decrease {
+    if let Some(((server, _), at_us, before, after)) = decrease {
         let says = format!("{server} went from term {before} to term {after} at {}", time(run, at_us));
         return Reason::new(what, Verdict::Violated, exit::VIOLATED, says);
     }

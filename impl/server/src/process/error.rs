@@ -94,11 +94,15 @@ pub enum EndError {
     #[error(
         "{0}.\n\
          Its directory was empty or an old copy, so it has forgotten votes or entries.\n\
-         If its disk is not mounted, mount it and start {server} again. Otherwise replace it,\n\
-         under a name that the cluster has never used (here NEW, such as n4):\n  \
+         If it has run like this for a while, acknowledged writes may already be lost.\n\n\
+         If its disk is not mounted, mount it and start {server} again. Otherwise replace it.\n\
+         NEW is a name that this cluster has never used:\n  \
          ctl member remove {server}\n  \
-         node --name NEW --initial-cluster-state existing --data-dir EMPTY_DIR ...\n  \
-         ctl member add NEW --peer {peer}{http}",
+         ctl member add NEW --learner --peer {peer}{http}\n  \
+         node FLAGS_OF_{server} --name NEW --data-dir EMPTY_DIR --initial-cluster-state existing\n  \
+         ctl member promote NEW\n\n\
+         That needs a majority of intact servers. If there is none, accept the loss:\n\
+         start all servers once with --unsafe-forget-peers.",
         server = .0.server, peer = .1.peer, http = .1.http.map_or(String::new(), |http| format!(" --http {http}"))
     )]
     Amnesia(Amnesia, Address),

@@ -104,6 +104,10 @@ pub struct Flags {
     /// Start even if --initial-cluster differs from the first start. Unsafe: two leaders may be elected in one term
     #[arg(long)]
     pub unsafe_initial_cluster: bool,
+    /// Accept other servers even if they have lost data. For one start of all servers, after a majority was restored
+    /// from backups. Unsafe: acknowledged writes may be lost
+    #[arg(long)]
+    pub unsafe_forget_peers: bool,
 }
 
 /// Flags that set how the protocol works. Simulated servers have them, too.
@@ -139,7 +143,7 @@ pub struct RaftFlags {
 const USAGE: &str = "node [OPTIONS] --name <NAME> --data-dir <DIR> --listen-peer <ADDRESS>\n            \
                      --listen-http <ADDRESS> --initial-cluster <n1=ADDRESS,…>";
 
-const EXITS: &str = "Exit codes: 0 stopped by Ctrl-C or SIGTERM · 2 invalid flags · 65 damaged log or wrong key file \
+const EXITS: &str = "Exit codes: 0 stopped by Ctrl-C or SIGTERM · 2 invalid flags · 65 damaged log, lost data or wrong key file \
                      · 70 bug in this program · 74 I/O error, or the server did not stop in time";
 
 /// State of the cluster when this server first starts.
@@ -228,6 +232,7 @@ impl Flags {
             chaos: self.chaos,
             record: self.record.clone(),
             allow_other_members: self.unsafe_initial_cluster,
+            forget_peers: self.unsafe_forget_peers,
         })
     }
 

@@ -175,10 +175,14 @@ fn tidy(run: &Path, is_kept: bool) {
     }
 }
 
-/// Turns the zeros at the end of each file into a hole, which needs no space. The contents stay the same.
+/// Turns the zeros at the end of each file into a hole, which needs no space, and deletes spare segments. The logs
+/// stay the same.
 fn free_zeros(path: &Path) -> io::Result<()> {
     if path.is_dir() {
         return fs::read_dir(path)?.try_for_each(|entry| free_zeros(&entry?.path()));
+    }
+    if path.extension().is_some_and(|extension| extension == "tmp") {
+        return fs::remove_file(path);
     }
     let bytes = fs::read(path)?;
     // etcd reserves 128 MB, which is too much to look at byte by byte.

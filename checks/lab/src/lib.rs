@@ -9,13 +9,11 @@
 //! | [`report`] | the verdict of a run, with pictures, for terminal and browser |
 //! | [`random`] | simulated clusters with random faults, one per seed |
 //! | [`diagnose`] | the cause of an incident, from metrics and logs alone |
-//! | [`bridge`] | real nodes that follow a trace of the model checker |
 //! | [`serve`] | the web lab, in which a person breaks a simulated cluster by hand |
 //! | [`verbs`] | the command line |
 //!
 //! The crate `raftlab-judge` replays the journals of a run, and checks its clients' history for linearizability.
 
-pub mod bridge;
 pub mod cluster;
 pub mod diagnose;
 pub mod play;

@@ -9,14 +9,12 @@
 //! | [`control`], [`status`] | the socket through which other commands reach a run |
 //! | `assignment` | `lab assignment`: a learner's hand-in |
 //! | `clean` | `lab clean`: deletes old runs |
-//! | `bridged` | `lab run --from`: traces of the model checker on real nodes |
 //! | `capture` | `lab run all --capture`: the evidence in the repository |
 //! | `compare` | two runs side by side |
 //! | `drill` | incidents as metrics and logs alone |
 //! | `validate` | replays journals |
 
 mod assignment;
-mod bridged;
 mod capture;
 pub(crate) mod clean;
 pub mod cli;
@@ -87,7 +85,7 @@ pub enum Verb {
     Down(Which),
     /// Run a one-minute demonstration on real processes: crashes, partitions, slow disks, wrong clocks, a new server
     Demo(DemoArgs),
-    /// Run a scenario in the simulator or on real processes, or replay a trace of the model checker
+    /// Run a scenario in the simulator or on real processes
     Run(RunArgs),
     /// Run two scenarios, or one with different settings, with the same seed, and compare them in a table
     Compare(CompareArgs),

@@ -1,7 +1,6 @@
 //! Integration tests of `lab`. Tests of live clusters are in `live/main.rs`, a program of its own.
 
 mod assignment;
-mod bridge;
 mod clean;
 mod cluster;
 mod control;

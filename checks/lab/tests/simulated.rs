@@ -210,11 +210,9 @@ fn compare_prints_two_runs_in_one_table() {
 fn output_fits_80_columns() {
     let dirs = ["run", "compared", "drilled"].map(|name| dir(&format!("narrow-{name}")));
     let [run, compared, drilled] = dirs.each_ref().map(|dir| dir.to_str().unwrap());
-    let trace = concat!(env!("CARGO_MANIFEST_DIR"), "/../../counterexamples/persist-vote.trace");
     for arguments in [
         &["list"][..],
         &["run", "truncated", "--dir", run],
-        &["run", "--from", trace],
         &["validate", run],
         &["diagnose", run],
         &["compare", "truncated", "survives", "--dir", compared],

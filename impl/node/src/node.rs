@@ -136,8 +136,6 @@ pub enum Request {
     Change(Change),
     /// Adds a server with these addresses as a learner.
     Add(NodeId, Address),
-    /// Passes a membership change straight to the core, as in the model, which has no store to record removals in.
-    ChangeAsInModel(Change),
     /// Transfers leadership to the named server.
     Transfer(NodeId),
 }
@@ -317,9 +315,6 @@ impl Node {
             Event::Request(request_id, Request::Add(server, address)) => {
                 self.change(now, request_id, (Change::AddLearner(server), Some(address)), &mut output)?;
             }
-            Event::Request(request_id, Request::ChangeAsInModel(change)) => {
-                self.ask(now, request_id, Input::Reconfigure(change), &mut output)?;
-            }
             Event::Request(request_id, Request::Transfer(to)) => {
                 self.ask(now, request_id, Input::Transfer(to), &mut output)?;
             }
@@ -352,27 +347,6 @@ impl Node {
         }
         self.answer_timed_out(now, &mut output);
         Ok(output)
-    }
-
-    /// Fires a timer now, even if it is not due. Hosts that choose the order of events need this, for example to replay
-    /// a checker's trace.
-    ///
-    /// The timer must be running. If it ends a promise to a leader, it must not fire before it is [due](Node::due).
-    ///
-    /// # Errors
-    ///
-    /// Returns the same errors as [`step`](Node::step).
-    pub fn fire_timer(&mut self, now: Time, timer: Timer) -> Result<Output, RestoreError> {
-        self.timers.forget(timer);
-        let step_output = self.replica.step(now, Input::Timeout(timer));
-        let mut output = Output::default();
-        self.handle(now, step_output, &mut output)?;
-        Ok(output)
-    }
-
-    /// Returns when a timer is due on the server's clock, or `None` if it is not running.
-    pub fn due(&self, timer: Timer) -> Option<Time> {
-        self.timers.next(&[timer])
     }
 
     /// Returns when the next timer is due on the server's clock.

@@ -1,7 +1,7 @@
 //! A running server: the node that real processes use, over the real write-ahead log on a disk in memory.
 //!
 //! A host does nothing by itself. Its caller decides what happens next: an event, a timer, a write that starts or
-//! finishes, a crash. Both [`World`](crate::World) and the replay of model traces use it.
+//! finishes, a crash.
 
 use std::sync::Arc;
 
@@ -135,30 +135,6 @@ impl Host {
         output
     }
 
-    /// Finishes the writes in progress with a custom `write` function, such as one with a bug.
-    ///
-    /// # Errors
-    ///
-    /// If the disk fails, or a leader has sent an invalid snapshot. The process must then end.
-    pub fn finish_by(
-        &mut self,
-        now: Time,
-        write: impl FnOnce(&mut Wal<MemoryDisk>, &[Write]) -> Result<(), WriteError>,
-    ) -> Result<Output, EndError> {
-        let Some(batch) = self.writing.take() else { return Ok(Output::default()) };
-        let written = batch.write(|writes| write(&mut self.wal, writes))?;
-        Ok(self.node.finish(now, written)?)
-    }
-
-    /// Writes to the log outside of any batch. Used to store writes that a faulty disk has already reported as durable.
-    ///
-    /// # Errors
-    ///
-    /// If the disk fails.
-    pub fn write(&mut self, writes: &[Write]) -> Result<(), WriteError> {
-        self.wal.write(writes)
-    }
-
     /// Does one step of preparing the next file of the write-ahead log, as a real process does when its disk is idle.
     ///
     /// # Errors
@@ -190,12 +166,6 @@ impl Host {
         self.disk.process_exit()
     }
 
-    /// Crashes the machine during a write, of which the first `operations` disk operations take effect. `survives`
-    /// decides for each unsynced sector whether it is kept. Returns the disk.
-    pub fn crash(self, operations: u64, survives: impl FnMut() -> bool) -> MemoryDisk {
-        self.kill(operations).crash(survives)
-    }
-
     /// Kills the process during a write, of which the first `operations` disk operations take effect. The machine
     /// keeps running, so the returned disk includes the page cache.
     pub fn kill(mut self, operations: u64) -> MemoryDisk {
@@ -207,15 +177,6 @@ impl Host {
         self.disk.process_exit()
     }
 
-    /// Removes the entries after `end` from the log on disk, as a faulty disk would. The node does not notice.
-    ///
-    /// # Errors
-    ///
-    /// If the disk fails.
-    pub fn cut_after(&mut self, end: Index) -> Result<(), WriteError> {
-        self.wal.write(&[Write::Log { after: end, entries: Vec::new() }])
-    }
-
     /// Simulates a power failure between the two writes with which a faulty store replaces entries: the entries after
     /// `kept` are gone, and their replacements were never written. Does nothing if the log has no entries after
     /// `kept`, or has compacted it.
@@ -224,7 +185,7 @@ impl Host {
         if (log.base().index..log.last().index).contains(&kept) {
             self.writing = None;
             // If the disk fails, the log stays as it was.
-            let _ = self.cut_after(kept);
+            let _ = self.wal.write(&[Write::Log { after: kept, entries: Vec::new() }]);
         }
     }
 

@@ -43,7 +43,7 @@
 //! | [`world`] | servers, links, clients and virtual time; fault injection |
 //! | [`server`] | one server: its process, disk, clock and links |
 //! | `incarnation` | one run of that process: its inbox, its core, and the write in progress |
-//! | [`host`] | node, log and disk without a schedule; also used to replay model traces |
+//! | [`host`] | node, log and disk without a schedule |
 //! | [`client`] | clients that retry, as the real client library does |
 //! | [`host_bugs`] | bugs that a test can give to the hosts |
 //! | [`physics`] | durations without faults |

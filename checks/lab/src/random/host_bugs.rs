@@ -4,23 +4,35 @@ use std::sync::Arc;
 
 use raftlab_check::failure::Failure;
 use raftlab_check::gallery::Counterexample;
-use raftlab_core::{Message, NodeId, Raft, Write};
+use raftlab_core::{Body, Message, NodeId, Raft, Role, Round, Span, Write};
 use raftlab_model::{HostBug, Weakening};
 use raftlab_node::kv::Command;
 use raftlab_node::node::Request;
 use raftlab_sim::{HostBugs, World};
 
-use crate::bridge::GALLERY;
-use crate::bridge::host_bugs::{also_hears, grants_unchecked, irreproducible, syncs_later};
-
 /// The program around a simulated Raft core, with this bug injected.
 #[derive(Clone, Copy, Debug)]
 struct BuggyHost(HostBug);
 
-/// Returns whether simulated servers can have this bug.
-pub fn is_possible(bug: HostBug) -> bool {
-    // A state machine without a session table is simulated by removing the session from all commands.
-    bug == HostBug::NoSessions || irreproducible(Some(Weakening::HostBug(bug))).is_none()
+/// Returns why simulated servers cannot have this bug, or `None` if they can.
+pub fn why_impossible(weakening: Weakening) -> Option<&'static str> {
+    let Weakening::HostBug(bug) = weakening else { return None };
+    match bug {
+        HostBug::RestartAppliesLog | HostBug::RewriteAfterError => {
+            Some("the bug is inside the core, where no rule can be disabled to cause it")
+        }
+        HostBug::AnswersBeforeApply => Some("the bug is between core and state machine, inside a real node"),
+        HostBug::EffectsOutliveApplied
+        | HostBug::ApplyErrorSwallowed
+        | HostBug::CommittedTakenForApplied
+        | HostBug::SnapshotWithoutSessions => {
+            Some("the bug is in the model's state machine, and real nodes have their own")
+        }
+        HostBug::CompactedBeforeSnapshot => {
+            Some("the bug leaves a disk state that a real log cannot represent")
+        }
+        _ => None,
+    }
 }
 
 /// Returns the disabled rule or injected bug of a counterexample, for use in the simulator.
@@ -29,15 +41,9 @@ pub fn is_possible(bug: HostBug) -> bool {
 ///
 /// If the simulator cannot reproduce the bug.
 pub fn simulated(&Counterexample { name, weakening, .. }: &Counterexample) -> Result<Weakening, Failure> {
-    match weakening {
-        Weakening::HostBug(bug) if !is_possible(bug) => {
-            let why = irreproducible(Some(weakening)).map_or(String::new(), |why| format!(": {why}"));
-            Err(Failure::usage(format!(
-                "{name} is not simulated{why}; its counterexample is {GALLERY}/{name}.trace"
-            )))
-        }
-        _ => Ok(weakening),
-    }
+    why_impossible(weakening).map_or(Ok(weakening), |why| {
+        Err(Failure::usage(format!("{name} is not simulated: {why}; see `check weaken {name}`")))
+    })
 }
 
 /// Disables a rule in all servers of a world.
@@ -116,7 +122,7 @@ impl HostBugs for BuggyHost {
         after: &Raft,
         heard: (NodeId, &Message),
     ) -> Vec<(NodeId, Message)> {
-        also_hears(self.0, before, after, Some(heard))
+        also_hears(self.0, before, after, heard)
     }
 
     fn injects_messages(&self) -> bool {
@@ -125,5 +131,45 @@ impl HostBugs for BuggyHost {
 
     fn forge_message(&self, raft: &Raft, message: &mut Message) {
         self.0.forge_message(raft, message);
+    }
+}
+
+/// Returns whether the disk of this server confirms these writes before they are durable.
+///
+/// A real node gets a single confirmation for a batch. So all effects that wait for this batch are released, not only
+/// those that the model releases.
+fn syncs_later(bug: HostBug, raft: &Raft, writes: &[Write]) -> bool {
+    let appends = writes.iter().any(|write| matches!(write, Write::Log { .. }));
+    match bug {
+        HostBug::RequestVoteBeforeSync => matches!(raft.role(), Role::Candidate { .. }) && !appends,
+        HostBug::AckBeforeSync => !raft.is_leader() && appends,
+        _ => raft.is_leader() && bug.confirms_early(writes),
+    }
+}
+
+/// Returns the replies that a host bug invents after a step. A new leader gets one from every server, any other leader
+/// only from the server whose message it has just received.
+fn also_hears(
+    bug: HostBug,
+    before: &Raft,
+    after: &Raft,
+    (sender, message): (NodeId, &Message),
+) -> Vec<(NodeId, Message)> {
+    let Some(answer) = bug.injected_reply(before, after, Some(message)) else {
+        return Vec::new();
+    };
+    let replies = |peer: &NodeId| !before.is_leader() || sender == *peer;
+    let body = Body::AppendReply { answer, round: Round::default(), promise: Span(0) };
+    after
+        .peers()
+        .filter(replies)
+        .map(|from| (from, Message { term: after.term(), body: body.clone() }))
+        .collect()
+}
+
+/// Raises the last log entry in a vote request to at least the voter's, so that it passes the up-to-date check.
+fn grants_unchecked(raft: &Raft, message: &mut Message) {
+    if let Body::RequestVote { last, .. } = &mut message.body {
+        *last = raft.log().last().max(*last);
     }
 }

@@ -55,12 +55,8 @@ pub struct RunOptions {
 #[command(after_long_help = scenario_help())]
 pub struct RunArgs {
     /// Scenario: a file, a name from `lab list`, or `all` built-in scenarios
-    #[arg(required_unless_present = "from")]
+    #[arg(required = true)]
     pub scenario: Option<String>,
-    /// Replay a trace of the model checker on real nodes, with and without the disabled rule: a file, a directory, or `all`
-    /// counterexamples
-    #[arg(long, value_name = "TRACE", conflicts_with_all = ["scenario", "on", "etcd", "set", "dir", "no_record", "flags"])]
-    pub from: Option<String>,
     /// Where the servers run
     #[arg(long, value_enum, default_value_t, value_name = "WHERE")]
     pub on: On,
@@ -71,7 +67,7 @@ pub struct RunArgs {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=16))]
     pub jobs: Option<u8>,
     /// With `all`: save the evidence of each scenario in this directory, as text and pictures
-    #[arg(long, value_name = "DIR", conflicts_with_all = ["from", "set", "jobs", "no_record", "flags"])]
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["set", "jobs", "no_record", "flags"])]
     pub capture: Option<PathBuf>,
     /// Change the scenario: a flag of `lab node`, such as pre-vote=off, or servers=5
     #[arg(long, value_name = "KEY=VALUE")]

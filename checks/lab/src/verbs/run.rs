@@ -18,7 +18,7 @@ use raftlab_server::program::Flags;
 
 use super::cli::RunArgs;
 use super::start::{self, Start};
-use super::{bridged, supervise};
+use super::supervise;
 use crate::cluster::lock::lock;
 use crate::cluster::processes::etcd::PROGRAM;
 use crate::cluster::processes::hashicorp;
@@ -30,11 +30,11 @@ use crate::scenario::{Command, Scenario};
 /// Highest number of servers that `--set servers=N` accepts.
 const SERVERS_MAX: u64 = 9;
 
-/// Runs a scenario, or all built-in ones, or replays the model checker's traces on real nodes.
+/// Runs a scenario, or all built-in ones.
 ///
 /// # Errors
 ///
-/// If a scenario or trace cannot be read, an option is invalid, or a run fails before its verdict.
+/// If a scenario cannot be read, an option is invalid, or a run fails before its verdict.
 pub fn run(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
     if args.jobs.is_some() && args.scenario.as_deref() != Some("all") {
         return Err(Failure::usage(
@@ -46,10 +46,9 @@ pub fn run(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Fai
             "`--check-determinism` needs the simulator: real processes always differ",
         ));
     }
-    match (&args.from, args.scenario.as_deref()) {
-        (Some(from), _) => bridged::run(from, common, console),
-        (None, Some("all")) => all(args, common, console),
-        (None, scenario) => start(scenario.unwrap_or_default(), args)?.run(&args.run, common, console),
+    match args.scenario.as_deref() {
+        Some("all") => all(args, common, console),
+        scenario => start(scenario.unwrap_or_default(), args)?.run(&args.run, common, console),
     }
 }
 

@@ -21,8 +21,6 @@ pub struct Part {
     pub has_columns: bool,
     /// Rows of a table. The first is its head.
     pub table: Vec<Row>,
-    /// Picture of the run, as an SVG element. May be empty.
-    pub picture: String,
     /// Links to other pages: text and address.
     pub links: Vec<(String, String)>,
 }
@@ -96,23 +94,12 @@ fn section(part: &Part) -> String {
     });
     let text = paragraphs(&part.text);
     let evidence = evidence(part) + &systems(&part.systems);
-    let picture = match part.picture.as_str() {
-        "" => String::new(),
-        svg => format!("<div class=\"picture\" tabindex=\"0\">{svg}</div>\n"),
-    };
-    let table = match &part.table[..] {
-        [] => String::new(),
-        [head, rows @ ..] => {
-            let rows: String = rows.iter().map(|own| row("td", own)).collect();
-            format!("<table>\n{}{rows}</table>\n", row("th", head))
-        }
-    };
     let links =
         part.links.iter().map(|(name, to)| format!("<a href=\"{}\">{}</a>", escape(to), escape(name)));
     let links = links.collect::<Vec<_>>().join(" · ");
     let links = if links.is_empty() { links } else { format!("<p>{links}</p>\n") };
     let title = marked(&part.title);
-    format!("<section>\n<h2>{verdict}{title}</h2>\n{text}{evidence}{table}{picture}{links}</section>\n")
+    format!("<section>\n<h2>{verdict}{title}</h2>\n{text}{evidence}{table}{links}</section>\n")
 }
 
 /// Returns the lines of evidence as HTML, collapsed if the verdict is VERIFIED.

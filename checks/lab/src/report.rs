@@ -1,8 +1,8 @@
 //! The report of a run: what happened, which checks passed, and the verdict.
 //!
 //! ```text
-//! write(directory, judgements)  ─ read ─► Run ─► Findings ─► LiveVerdict ─► report.json, verdict.txt, evidence.txt, trace.jsonl,
-//!                                                                          lanes.svg, index.html, rerun.sh
+//! write(directory, judgements)  ─ read ─► Run ─► Findings ─► LiveVerdict ─► report.json, verdict.txt, evidence.txt,
+//!                                                                          index.html
 //! ```
 //!
 //! The report depends only on the files of the run and on the [`Judgements`]: two reports of one directory are identical. A
@@ -18,7 +18,7 @@
 //! | `excuses.rs` | failures of servers, and the injected faults that explain them |
 //! | `observed.rs` | figures, events and checks for another system, whose servers write no journals |
 //! | `story.rs` | the page: a stream of events for the viewer |
-//! | `lanes.rs`, `document.rs`, `timeline.rs`, `rerun.rs` | `lanes.svg`, `report.json`, `trace.jsonl`, `rerun.sh` |
+//! | `document.rs` | `report.json` |
 //! | `captured.rs` | `evidence.txt`: the scenario and its results as text |
 
 mod captured;
@@ -29,11 +29,8 @@ mod failovers;
 pub mod findings;
 mod followed;
 pub mod judgements;
-mod lanes;
 mod observed;
-mod rerun;
 mod story;
-mod timeline;
 mod verdict;
 
 use std::fs;
@@ -52,8 +49,6 @@ use raftlab_judge::history::{LoggedWrite, Operation};
 use raftlab_judge::journals::{Events, Figures};
 
 pub use self::document::SCHEMA;
-pub use self::lanes::{pack, time_step};
-pub use self::timeline::SCHEMA as TRACE_SCHEMA;
 pub use self::verdict::{LiveVerdict, Reason};
 
 /// Results of the checks that read the journals, the clients' history, and the counts of faults. If one is missing, the
@@ -177,13 +172,9 @@ pub fn write(dir: &Path, judgements: &Judgements) -> Result<LiveVerdict, Failure
     };
     // An interrupted report must not show an older verdict.
     put("verdict.txt", "UNFINISHED\n")?;
-    put("trace.jsonl", &timeline::draw(&sources))?;
-    put("lanes.svg", &lanes::draw(&sources))?;
     put("evidence.txt", &captured::draw(&sources))?;
     put("report.json", &document::draw(&sources))?;
-    put("rerun.sh", &rerun::draw(&sources))?;
     put("index.html", &viewer::page(&story::stream(&sources)))?;
-    make_executable(&dir.join("rerun.sh"))?;
     put("verdict.txt", &format!("{}\n", verdict.line()))?;
     Ok(verdict)
 }
@@ -222,19 +213,20 @@ struct Sources<'a> {
     verdict: &'a LiveVerdict,
 }
 
+impl Sources<'_> {
+    /// Returns the commands that repeat the run, and that check it again.
+    fn rerun(&self) -> Vec<String> {
+        let start = self.run.document.as_ref().map_or("lab up".into(), |document| {
+            // A line break in the file must not become a second command.
+            let command = document.command.replace(char::is_control, " ");
+            if command.contains("--seed") { command } else { format!("{command} --seed {}", document.seed) }
+        });
+        vec![start, format!("lab report {}", self.dir.display())]
+    }
+}
+
 /// Formats a duration in microseconds that need not be a whole number.
 pub fn micros(us: f64) -> String {
     let whole = Duration::try_from_secs_f64(us / 1e6).unwrap_or_default();
     duration(raftlab_units::micros(whole))
-}
-
-#[cfg(unix)]
-fn make_executable(path: &Path) -> Result<(), Failure> {
-    use std::os::unix::fs::PermissionsExt;
-    fs::set_permissions(path, fs::Permissions::from_mode(0o755)).map_err(|error| Failure::at(path, &error))
-}
-
-#[cfg(not(unix))]
-fn make_executable(_: &Path) -> Result<(), Failure> {
-    Ok(())
 }

@@ -18,13 +18,12 @@ use raftlab_lab::diagnose::{Diagnosis, Outcome};
 use raftlab_lab::scenario::library::SCENARIOS;
 
 /// Files that a run has and a production system does not.
-const TEST_FILES: [&str; 8] = [
+const TEST_FILES: [&str; 7] = [
     "faults.jsonl",
     "declared.json",
     "scenario.json",
     "run.json",
     "report.json",
-    "trace.jsonl",
     "index.html",
     "verdict.txt",
 ];

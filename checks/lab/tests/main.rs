@@ -8,7 +8,6 @@ mod diagnose;
 mod diagnosed;
 mod findings;
 mod hostile;
-mod lanes;
 mod random;
 mod reads_measured;
 mod report;

@@ -103,7 +103,7 @@ fn two_runs_with_the_same_seed_write_identical_files() {
         let output = lab(&["run", "election", "--seed", "7", "--dir", dir.to_str().unwrap(), "-q"]);
         assert_eq!(output.status.code(), Some(0), "{}", all_output(&output));
         let read = |file: &str| std::fs::read(dir.join(file)).unwrap();
-        let files = ["history.jsonl", "events.jsonl", "samples.jsonl", "trace.jsonl"].map(read);
+        let files = ["history.jsonl", "events.jsonl", "samples.jsonl"].map(read);
         std::fs::remove_dir_all(&dir).unwrap();
         files
     };
@@ -412,8 +412,6 @@ fn the_files_of_a_run_name_its_backend() {
             serde_json::from_slice(&std::fs::read(dir.join(file)).unwrap()).unwrap();
         assert_eq!(json["on"], "sim", "{file}");
     }
-    let trace = std::fs::read_to_string(dir.join("trace.jsonl")).unwrap();
-    assert!(trace.lines().next().unwrap().contains("\"on\":\"sim\""), "{trace}");
     std::fs::remove_dir_all(&dir).unwrap();
 }
 

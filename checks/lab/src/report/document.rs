@@ -4,10 +4,10 @@ use raftlab_check::verdict::Verdict;
 use raftlab_units::format::float;
 use serde::{Deserialize, Serialize};
 
+use super::Sources;
 use super::configurations::Configuration;
 use super::failovers::Failover;
 use super::findings::ServerFigures;
-use super::{Sources, rerun};
 use crate::run::clock::{Span, seconds};
 use crate::run::measured;
 use crate::run::read::FileState;
@@ -202,7 +202,7 @@ pub(super) fn draw(sources: &Sources) -> String {
             writes: own.writes,
         }),
         files: run.files.iter().map(file).collect(),
-        rerun: rerun::commands(sources),
+        rerun: sources.rerun(),
     };
     serde_json::to_string_pretty(&document).expect("plain data is JSON") + "\n"
 }

@@ -12,7 +12,7 @@ use raftlab_check::verdict::Verdict;
 use raftlab_units::format::float;
 
 use super::followed::{followed, results};
-use super::{Judged, Sources, Validation, captured, rerun};
+use super::{Judged, Sources, Validation, captured};
 use crate::run::fault_windows::{FaultKind, FaultWindow, cut_links};
 use crate::run::files::FaultLine;
 use crate::run::read::sort_names;
@@ -421,7 +421,7 @@ fn details(sources: &Sources) -> Vec<Detail> {
         ("Replay of the servers' journals", replay.collect()),
         ("Files that are missing or damaged", defects.collect()),
         ("Evidence", lines),
-        ("Repeat it", rerun::commands(sources)),
+        ("Repeat it", sources.rerun()),
     ];
     let detail = |(title, lines): (&str, Vec<String>)| Detail { title: title.to_string(), lines };
     details.into_iter().filter(|(_, lines)| !lines.is_empty()).map(detail).collect()

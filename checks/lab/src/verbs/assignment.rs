@@ -357,7 +357,6 @@ fn part(behaviour: &Behaviour, dir: &Path) -> Result<Part, Failure> {
         evidence: evidence(behaviour, &dir.join(scenario))?,
         // The latencies of reads are a table, and the operations around a stale read are a drawing.
         has_columns: matches!(scenario, "reads" | "lease"),
-        picture: read(&dir.join(scenario).join("lanes.svg"))?,
         links: vec![
             ("the whole story".to_string(), format!("{scenario}/index.html")),
             ("all evidence".to_string(), format!("{scenario}/evidence.txt")),

@@ -1,4 +1,4 @@
-//! `lab run all --capture DIR`: saves the evidence of all scenarios in the simulator, as text and pictures. The same program
+//! `lab run all --capture DIR`: saves the evidence of all scenarios in the simulator, as text. The same program
 //! always writes the same bytes, so every change of behaviour shows in these files.
 
 use std::fmt::Write as _;
@@ -55,9 +55,7 @@ pub fn all(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Fai
             let verdict = format!("\nVERDICT {}\n", ended.line());
             let text = read(&from.join("evidence.txt"))? + &verdict;
             write(&to.join(format!("{called}.txt")), &text)?;
-            let picture = format!("{called}.lanes.svg");
-            write(&to.join(&picture), &read(&from.join("lanes.svg"))?)?;
-            let mut links = format!("[text]({called}.txt) · [lanes]({picture})");
+            let mut links = format!("[text]({called}.txt)");
             if WITH_PAGE.contains(&called.as_str()) {
                 let page = format!("{called}.html");
                 // Readers do not have the directory of this run.
@@ -85,7 +83,7 @@ fn index(rows: &str) -> String {
          From the simulator, with the default seed of each scenario. Each text has the scenario at the top. Below it are the\n\
          events, every configuration with its quorum, the terms of each server, its log before and after, the matchIndex\n\
          behind each commitIndex, the applied entries, the faults with their counts, the responses to clients, and the\n\
-         verdicts. The pictures show who was leader when. One command writes all of it, and a test repeats it and compares:\n\n\
+         verdicts. One command writes all of it, and a test repeats it and compares:\n\n\
          ```sh\ncargo run --release --bin lab -- run all --capture checks/evidence\n```\n\n\
          | scenario | | evidence | verdict |\n|---|---|---|---|\n{rows}"
     )

@@ -66,7 +66,7 @@ pub struct RunArgs {
     /// With `all`: number of scenarios at the same time [default: one per processor; 4 with --on udp, 1 with --on etcd or hashicorp]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=16))]
     pub jobs: Option<u8>,
-    /// With `all`: save the evidence of each scenario in this directory, as text and pictures
+    /// With `all`: save the evidence of each scenario in this directory, as text
     #[arg(long, value_name = "DIR", conflicts_with_all = ["set", "jobs", "no_record", "flags"])]
     pub capture: Option<PathBuf>,
     /// Change the scenario: a flag of `lab node`, such as pre-vote=off, or servers=5

@@ -156,7 +156,7 @@ fn delete_recordings(run: &Path) -> io::Result<()> {
     for journal in fs::read_dir(run.join(JOURNALS)).into_iter().flatten() {
         fs::remove_file(journal?.path())?;
     }
-    for name in ["history.jsonl", "samples.jsonl", "trace.jsonl"] {
+    for name in ["history.jsonl", "samples.jsonl"] {
         if size(run) > RUN_BYTES_MAX {
             fs::remove_file(run.join(name))?;
         }

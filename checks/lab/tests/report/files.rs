@@ -2,20 +2,19 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use raftlab_check::stream::{Kind, Mark};
 use raftlab_check::verdict::Verdict;
 use raftlab_check::viewer::BYTES_MAX;
-use raftlab_lab::report::{self, SCHEMA, TRACE_SCHEMA};
+use raftlab_lab::report::{self, SCHEMA};
+use raftlab_lab::run::roles::{leaderships, timelines};
 
 use super::runs::{half_an_hour, minute, short};
 use super::scene::{START_US, Scene, lines, us};
 use super::{json, judgements, read, reason, report, stream};
 
 /// Files that a report writes.
-const REPORT_FILES: [&str; 6] =
-    ["index.html", "report.json", "verdict.txt", "trace.jsonl", "rerun.sh", "lanes.svg"];
+const REPORT_FILES: [&str; 4] = ["index.html", "report.json", "verdict.txt", "evidence.txt"];
 
 #[test]
 fn a_missing_file_is_an_error() {
@@ -135,50 +134,14 @@ fn two_reports_of_one_run_are_identical() {
 }
 
 #[test]
-fn the_timeline_is_in_order_and_names_causes() {
-    let dir = short().write("timeline");
-    report(&dir);
-    let text = read(&dir, "trace.jsonl");
-    let mut lines = text.lines().map(json);
-    let header = lines.next().expect("a header");
-    assert_eq!((header["schema"].as_str(), header["seed"].as_u64()), (Some(TRACE_SCHEMA), Some(7)));
-    assert_eq!(header["servers"], serde_json::json!(["n1", "n2", "n3"]));
-    let lines: Vec<_> = lines.collect();
-    assert!(lines.is_sorted_by_key(|line| line["at_us"].as_u64()), "not in order of time");
-    assert!(lines.iter().enumerate().all(|(at, line)| line["step"] == at + 1));
-    let step = |source: &str, kind: &str, server: &str, at_ms: u64| {
-        let found = lines.iter().find(|line| {
-            line["source"] == source
-                && line["kind"] == kind
-                && line["server"] == server
-                && line["at_us"] == START_US + at_ms * 1000
-        });
-        found.unwrap_or_else(|| panic!("{source} {kind} {server} at {at_ms} ms")).clone()
-    };
-    let (kill, leads) = (step("fault", "kill", "n1", 2000), step("event", "role", "n2", 3200));
-    assert_eq!(leads["cause"], kill["step"]);
-    assert_eq!(
-        (leads["before"].as_str(), leads["after"].as_str()),
-        (Some("candidate @2"), Some("leader @2"))
-    );
-    assert_eq!(
-        lines.iter().filter(|line| line["cause"].is_u64()).count(),
-        1,
-        "only the election after the kill has a cause"
-    );
-}
-
-#[test]
 fn a_role_change_without_an_event_is_taken_from_samples() {
     let dir = short().write("without-events");
     let events = read(&dir, "events.jsonl");
     let kept = lines(events.lines().filter(|line| !line.contains("\"n2\"")));
     fs::write(dir.join("events.jsonl"), kept).expect("a file can be written");
-    report(&dir);
-    let trace = read(&dir, "trace.jsonl");
-    let seen =
-        trace.lines().map(json).find(|line| line["source"] == "sample" && line["after"] == "leader @2");
-    assert_eq!(seen.expect("n2 led")["at_us"], START_US + 3_200_000);
+    let run = raftlab_lab::run::read::read(&dir).expect("a run");
+    let last = leaderships(&timelines(&run)).pop().expect("a leader");
+    assert_eq!((last.server.as_str(), last.term, last.span.from_us), ("n2", 2, START_US + 3_200_000));
 }
 
 #[test]
@@ -352,27 +315,12 @@ fn heal_ends_no_crash() {
 }
 
 #[test]
-fn the_rerun_script_repeats_the_command() {
-    let dir = short().write("script");
-    report(&dir);
-    let run = |argument: &str| {
-        let script = Command::new("sh").arg(dir.join("rerun.sh")).arg(argument).env("LAB", "echo").output();
-        let output = script.expect("sh runs");
-        (output.status.code(), String::from_utf8_lossy(&output.stdout).into_owned())
-    };
-    assert_eq!(run("run"), (Some(0), "up --nodes 3 --seed 7\n".into()));
-    let path = dir.canonicalize().expect("the directory exists");
-    assert_eq!(run("judge"), (Some(0), format!("validate {0}\nreport {0}\n", path.display())));
-    assert_eq!(run("jump").0, Some(2));
-}
-
-#[test]
 fn a_line_break_in_the_command_line_does_not_add_a_command() {
     let dir = short().write("script-lines");
     let text = read(&dir, "run.json").replace("lab up --nodes 3", "lab up --nodes 3\\necho evil");
     fs::write(dir.join("run.json"), text).expect("a file can be written");
     report(&dir);
-    assert!(read(&dir, "rerun.sh").lines().all(|line| !line.starts_with("echo")));
+    assert_eq!(json(&read(&dir, "report.json"))["rerun"][0], "lab up --nodes 3 echo evil --seed 7");
 }
 
 #[test]

@@ -29,6 +29,7 @@ use self::plan::RecoveryCheck;
 use self::run::{Outcome, Recovery};
 use crate::run::seed::draw_seed;
 use crate::scenario::{Fault, Target, Time};
+use crate::verbs::cli::{On, RunOptions};
 
 /// One in this many runs is repeated, to make sure that the result is the same.
 const REPEATED: u64 = 20;
@@ -42,7 +43,7 @@ pub struct RandomArgs {
     /// Number of seeds, starting with --seed
     #[arg(long, value_name = "N", default_value_t = 200, value_parser = clap::value_parser!(u64).range(1..=10_000_000))]
     pub seeds: u64,
-    /// Duration of the faults in each run, in virtual time
+    /// Duration of the faults in each run
     #[arg(long = "for", value_name = "TIME", default_value = "20s", value_parser = raftlab_units::duration)]
     pub lasts: Duration,
     /// Run only the i-th of n parts of the seeds
@@ -55,6 +56,15 @@ pub struct RandomArgs {
     /// `all` tries each in turn
     #[arg(long, value_name = "RULE", num_args = 1..)]
     pub without: Option<Vec<String>>,
+    /// Run one cluster of real processes instead, in real time (a soak test)
+    #[arg(long, value_enum, default_value_t, value_name = "WHERE", conflicts_with_all = ["seeds", "shard", "no_shrink", "without"])]
+    pub on: On,
+    /// With --on: initial number of servers
+    #[arg(long, value_name = "N", default_value_t = 3, requires = "on", value_parser = clap::value_parser!(u64).range(3..=7))]
+    pub nodes: u64,
+    /// With --on: options of the run.
+    #[command(flatten)]
+    pub run: RunOptions,
 }
 
 /// Totals of all runs.
@@ -80,6 +90,11 @@ struct Tally {
 ///
 /// If a rule is not known.
 pub fn random(args: &RandomArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
+    if args.run.dir.is_some() || args.run.no_record || args.run.keep_data || !args.run.flags.is_empty() {
+        return Err(Failure::usage(
+            "simulated clusters choose their own settings, and leave no files: add --on udp",
+        ));
+    }
     if let Some(rules) = &args.without {
         return table::without(rules, args, console);
     }

@@ -12,7 +12,6 @@
 //! | `capture` | `lab run all --capture`: the evidence in the repository |
 //! | `compare` | two runs side by side |
 //! | `drill` | incidents as metrics and logs alone |
-//! | `validate` | replays journals |
 
 mod assignment;
 mod capture;
@@ -26,7 +25,6 @@ mod run;
 mod start;
 pub mod status;
 pub mod supervise;
-mod validate;
 
 use clap::{CommandFactory, Parser, Subcommand};
 use raftlab_check::cli::Common;
@@ -36,11 +34,10 @@ use raftlab_check::failure::Failure;
 use self::assignment::AssignmentArgs;
 use self::clean::CleanArgs;
 use self::cli::{
-    ChaosArgs, CompareArgs, DemoArgs, DiagnoseArgs, DrillArgs, LoadArgs, MemberArgs, On, Passed, RunArgs,
-    SoakArgs, UpArgs, Which,
+    ChaosArgs, CompareArgs, DemoArgs, DiagnoseArgs, DrillArgs, LoadArgs, MemberArgs, On, Passed, ReportArgs,
+    RunArgs, UpArgs, Which,
 };
 use self::start::Start;
-pub use self::validate::ValidateArgs;
 use crate::diagnose::{alerts, diagnose};
 use crate::random::{self, RandomArgs};
 use crate::scenario::library;
@@ -95,14 +92,10 @@ pub enum Verb {
     Clean(CleanArgs),
     /// Open the web lab: break a simulated cluster by hand, in a browser
     Serve(ServeArgs),
-    /// Inject random faults under load (soak test)
-    Soak(SoakArgs),
-    /// Simulate clusters with random faults and settings, one per seed, and check that they recover
+    /// Inject random faults under load, into many simulated clusters or one real one, and check that they recover
     Random(RandomArgs),
     /// List the built-in scenarios
     List,
-    /// Replay the servers' recorded inputs (journals) of a run, and check the properties of Raft
-    Validate(ValidateArgs),
     /// Find the cause of an incident from metrics and logs, with the evidence for and against it
     Diagnose(DiagnoseArgs),
     /// Print Prometheus alerts for the causes that `lab diagnose` names
@@ -113,11 +106,8 @@ pub enum Verb {
     },
     /// Practise: get an incident as metrics and logs alone, and find its cause
     Drill(DrillArgs),
-    /// Check a run again, and rewrite its report
-    Report {
-        /// Directory of the run
-        dir: std::path::PathBuf,
-    },
+    /// Check a run again and rewrite its report, or check the journals of servers that were started by hand
+    Report(ReportArgs),
     /// Run one server, as the program `node`
     Node(Passed),
     /// Query or change a cluster, as the program `ctl`
@@ -161,16 +151,15 @@ pub fn dispatch(cli: Cli) -> Result<u8, Failure> {
         Verb::Assignment(args) => assignment::assignment(&args, &common, &console),
         Verb::Clean(args) => clean::clean(&args, &console),
         Verb::Serve(args) => serve::serve(&args, &console),
-        Verb::Soak(args) => live::soak(&args, &common, &console),
+        Verb::Random(args) if args.on != On::Sim => live::soak(&args, &common, &console),
         Verb::Random(args) => random::random(&args, &common, &console),
         Verb::List => live::list(&console),
-        Verb::Validate(args) => validate::validate(&args, &common, &console),
         Verb::Diagnose(args) => diagnose(&args.what, args.lasts, &common, &console),
         Verb::Alerts { system } => {
             console.print(&alerts::alerts(&system));
             Ok(0)
         }
-        Verb::Report { dir } => live::report(&dir, &console),
+        Verb::Report(args) => live::report(&args, &console),
         // The program `lab` handles these two before it parses anything.
         Verb::Node(_) | Verb::Ctl(_) => {
             Err(Failure::usage("write `node` or `ctl` first: lab node …, lab ctl …"))

@@ -8,6 +8,7 @@ mod diagnose;
 mod diagnosed;
 mod findings;
 mod hostile;
+mod journals;
 mod random;
 mod reads_measured;
 mod report;
@@ -18,7 +19,6 @@ mod serve;
 mod share;
 mod shown;
 mod simulated;
-mod validate;
 mod verdicts;
 mod web_limits;
 

@@ -213,7 +213,7 @@ fn output_fits_80_columns() {
     for arguments in [
         &["list"][..],
         &["run", "truncated", "--dir", run],
-        &["validate", run],
+        &["report", run],
         &["diagnose", run],
         &["compare", "truncated", "survives", "--dir", compared],
         &["drill"],

@@ -46,10 +46,6 @@ fn an_expected_violation_is_never_called_verified() {
         assert!(page.events.iter().any(|event| event.violation.is_some()));
         assert_eq!(page.verdict.unwrap().name, "VIOLATED, as expected");
         assert_eq!(json(&dir, "scenario.json")["verdict"], "VIOLATED, as expected");
-        // `lab validate` knows no expectations, and its one verdict includes the clients.
-        let output = crate::lab().args(["-w", "json", "validate"]).arg(&dir).output().unwrap();
-        let report: Value = serde_json::from_slice(&output.stdout).unwrap();
-        assert_eq!((&report["verdict"], &report["exit"]), (&"VIOLATED".into(), &output.status.code().into()));
     }
 }
 

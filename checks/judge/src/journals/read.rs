@@ -9,7 +9,6 @@ use std::path::{Path, PathBuf};
 
 use raftlab_core::{ConfigError, NodeId};
 use raftlab_node::journal::{self, Kind, ReadError, Reader, Record};
-use serde::Serialize;
 
 /// One incarnation of a server: the server, and the number of its process, from 1.
 pub type IncarnationId = (NodeId, u64);
@@ -49,7 +48,7 @@ pub enum InputError {
     },
     /// The directory has journals of two clusters.
     #[error(
-        "{file} belongs to cluster {found:032x}, but other journals to {expected:032x}: validate one cluster at a time"
+        "{file} belongs to cluster {found:032x}, but other journals to {expected:032x}: check one cluster at a time"
     )]
     OtherCluster {
         /// Journal of the second cluster.
@@ -114,13 +113,11 @@ pub enum InputError {
 }
 
 /// A position in the journals. Step 0 is before the first step of an incarnation.
-#[derive(Clone, Copy, Debug, Serialize)]
+#[derive(Clone, Copy, Debug)]
 pub struct Position {
     /// Server.
-    #[serde(rename = "server")]
     pub id: NodeId,
     /// Number of the incarnation, from 1.
-    #[serde(rename = "life")]
     pub incarnation: u64,
     /// Number of the step in its incarnation.
     pub step: u64,

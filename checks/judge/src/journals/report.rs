@@ -1,13 +1,10 @@
-//! The result of a validation, for people and for programs. The names of JSON fields never change once published.
+//! The result of a replay.
 
 use std::fmt;
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use raftlab_check::console::{Console, fit, wrap_list};
 use raftlab_check::verdict::{Verdict, exit};
-use raftlab_units::format::grouped;
-use serde::Serialize;
 
 use super::events::Events;
 use super::figures::Figures;
@@ -19,10 +16,8 @@ use crate::history::LoggedWrite;
 const MESSAGE_BYTES_MAX: usize = 1500;
 
 /// The result of a validation.
-#[derive(Debug, Serialize)]
+#[derive(Debug)]
 pub struct Report {
-    /// Name and version of this format.
-    pub schema: &'static str,
     /// Verdict on the whole run.
     pub verdict: Verdict,
     /// Exit code.
@@ -30,7 +25,6 @@ pub struct Report {
     /// Duration of the validation, in seconds of wall-clock time.
     pub seconds: f64,
     /// Size of the run.
-    #[serde(flatten)]
     pub totals: Totals,
     /// Errors and violations, in the order in which they were found.
     pub findings: Vec<Finding>,
@@ -39,20 +33,17 @@ pub struct Report {
     /// Numbers for reports. Empty if the journals were kept in memory.
     pub figures: Figures,
     /// Events for the viewer. Empty if the journals were kept in memory.
-    #[serde(skip)]
     pub events: Events,
     /// Committed writes to [`Options::keys`](super::Options::keys). `None` if the replay stopped early.
-    #[serde(skip)]
     pub writes: Option<Vec<LoggedWrite>>,
 }
 
 /// The size of a replayed run.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Totals {
     /// Number of servers with journals.
     pub servers: u64,
     /// Number of server processes (one per start or restart), each with its own journal.
-    #[serde(rename = "lives")]
     pub incarnations: u64,
     /// Number of steps of all cores.
     pub steps: u64,
@@ -65,24 +56,20 @@ pub struct Totals {
 }
 
 /// An error or a violation.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug)]
 pub struct Finding {
     /// Severity: a violation, a divergence or an unusable journal.
     pub kind: Kind,
     /// Position in the journals, if there is one.
-    #[serde(flatten)]
     pub position: Option<Position>,
     /// Violated property, if there is one.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub property: Option<&'static str>,
     /// Explanation.
-    #[serde(rename = "said")]
     pub message: String,
 }
 
 /// The kind of a finding.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "lowercase")]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     /// A property was violated.
     Violated,
@@ -93,15 +80,14 @@ pub enum Kind {
 }
 
 /// The result for one property.
-#[derive(Debug, Serialize)]
+#[derive(Debug)]
 pub struct PropertyReport {
     pub name: &'static str,
     /// Number of checks.
     pub judged: u64,
-    /// True if the property held. Null if it was never checked.
+    /// True if the property held. `None` if it was never checked.
     pub holds: Option<bool>,
     /// Reason why the property cannot be checked in a run.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub not_judged: Option<&'static str>,
 }
 
@@ -126,7 +112,6 @@ impl Report {
         let seconds = took.as_secs_f64();
         let properties = checks.all().iter().map(PropertyReport::of).collect();
         Report {
-            schema: "raftlab-validate/1",
             verdict,
             exit,
             seconds,
@@ -150,72 +135,11 @@ impl Report {
             exit::OK => "every server did what the core does, and no property was violated",
             exit::VIOLATED => "a property was violated",
             exit::DIVERGED => "a process diverged from the core",
-            exit::NOT_LINEARIZABLE => "the clients' history is not linearizable",
-            exit::UNDECIDED => "it is undecided whether the clients' history is linearizable",
             exit::VACUOUS => {
                 "no leader was elected, or nothing was applied or acknowledged: the run proves nothing"
             }
             _ => "the recordings prove nothing",
         }
-    }
-
-    /// Returns one line for each finding, and one for the verdict.
-    pub fn simple(&self) -> String {
-        let mut text = String::new();
-        for finding in &self.findings {
-            let _ = writeln!(text, "{finding}");
-        }
-        let _ = writeln!(text, "{}\t{}\t{}", self.verdict, self.exit, self.summary());
-        text
-    }
-
-    /// Returns the report for people, with lines that fit into the terminal. `all` includes the properties that cannot be
-    /// checked in a run, with the reason.
-    pub fn table(&self, console: &Console, all: bool) -> String {
-        let mut text = String::new();
-        let Totals { servers, incarnations, steps, applied, leaders, snapshots } = self.totals;
-        let count = |number, one: &str, many: &str| {
-            format!("{} {}", grouped(number), if number == 1 { one } else { many })
-        };
-        let amounts = [
-            count(servers, "server", "servers"),
-            count(incarnations, "incarnation", "incarnations"),
-            count(steps, "step", "steps"),
-            count(applied, "entry applied", "entries applied"),
-            count(leaders, "leadership", "leaderships"),
-            count(snapshots, "snapshot", "snapshots"),
-        ];
-        // `servers` is 0 if the journals were rejected before the replay. Then there are no totals to print.
-        let is_replayed = servers > 0;
-        if is_replayed {
-            let amounts = format!("{} · {:.1} s", amounts.join(" · "), self.seconds);
-            let _ = writeln!(text, "replay  {}", wrap_list(&amounts, 8));
-        }
-        let shown = || self.properties.iter().filter(|own| is_replayed && (all || own.not_judged.is_none()));
-        let width = shown().map(|own| own.name.len()).max().unwrap_or(0);
-        for property in shown() {
-            let (mark, result) = match (property.holds, property.not_judged) {
-                (Some(true), _) => {
-                    (console.green("✔"), format!("checked {} times", grouped(property.judged)))
-                }
-                (Some(false), _) => (console.red("✗"), "VIOLATED".to_string()),
-                (None, None) => {
-                    (console.yellow("·"), "not checked: nothing happened that could violate it".to_string())
-                }
-                (None, Some(why)) => ("·".into(), format!("not checked: {why}")),
-            };
-            let _ = writeln!(text, "  {mark} {:width$}  {result}", property.name);
-        }
-        for finding in &self.findings {
-            let _ = writeln!(text, "{}", console.red(&finding.to_string()));
-        }
-        let verdict = match self.exit {
-            exit::OK => console.green("VERIFIED"),
-            exit::VACUOUS => console.yellow("VACUOUS"),
-            _ => console.red(&self.verdict.to_string()),
-        };
-        let _ = writeln!(text, "VERDICT {verdict}  {}  exit {}", self.summary(), self.exit);
-        fit(&text)
     }
 }
 

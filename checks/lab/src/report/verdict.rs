@@ -230,7 +230,7 @@ fn end(run: &Run) -> Reason {
 
 fn replay(validation: Option<&Validation>) -> Vec<Reason> {
     let Some(validation) = validation else {
-        let says = "the journals were not replayed: run `lab validate`";
+        let says = "the journals were not replayed: run `lab report`";
         return vec![Reason::new("replay", Verdict::Incomplete, exit::INCOMPLETE, says)];
     };
     let summary = validation.lines.first().map_or("no summary of the replay", String::as_str);
@@ -260,7 +260,7 @@ fn history(linearizability: Option<&Linearizability>) -> Reason {
     if let Some(own) = linearizability {
         return Reason::new("linearizability", own.verdict, own.exit, own.says.as_str());
     }
-    let says = "the clients' history was not checked: run `lab validate`";
+    let says = "the clients' history was not checked: run `lab report`";
     Reason::new("linearizability", Verdict::Incomplete, exit::INCOMPLETE, says)
 }
 

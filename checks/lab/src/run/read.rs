@@ -433,7 +433,7 @@ fn message(error: &serde_json::Error) -> String {
     text.rsplit_once(" at line ").map_or(text.clone(), |(message, _)| message.to_string())
 }
 
-/// Checks that there are journals. `lab validate` replays them.
+/// Checks that there are journals.
 fn journals(dir: &Path, files: &mut Vec<FileState>) {
     let mut state = FileState::new("journals", true);
     match fs::read_dir(dir.join("journals")) {

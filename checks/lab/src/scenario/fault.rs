@@ -1,4 +1,4 @@
-//! Faults: the same type for scenario files, `lab chaos`, `lab soak` and `lab random`.
+//! Faults: the same type for scenario files, `lab chaos` and `lab random`.
 //!
 //! A [`Fault`] is what a person writes: `isolate leader`. As soon as its [`Target`]s are servers,
 //! [`injections`](Fault::injections) gives what has to be done at which server or link: one [`Injection`] after

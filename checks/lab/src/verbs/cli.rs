@@ -6,6 +6,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
+use raftlab_judge::journals::IncarnationId;
+use raftlab_node::journal;
 
 use crate::cluster::launcher::Launcher;
 use crate::cluster::processes::Live;
@@ -26,7 +28,7 @@ pub struct UpArgs {
     pub run: RunOptions,
 }
 
-/// Options that `up`, `run`, `demo` and `soak` share.
+/// Options that `up`, `run`, `demo` and `random` share.
 #[derive(Clone, Debug, Default, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "independent switches")]
 pub struct RunOptions {
@@ -169,30 +171,14 @@ pub struct DemoArgs {
     pub run: RunOptions,
 }
 
-/// Arguments of `lab soak`.
+/// Arguments of `lab report`.
 #[derive(Clone, Debug, Args)]
-pub struct SoakArgs {
-    /// Where the servers run
-    #[arg(long, value_enum, default_value = "udp", value_name = "WHERE")]
-    pub on: On,
-    /// Approximate duration
-    #[arg(long = "for", value_name = "TIME", default_value = "30m", value_parser = raftlab_units::duration)]
-    pub lasts: Duration,
-    /// Initial number of servers
-    #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u64).range(3..=7))]
-    pub nodes: u64,
-    /// Number of clients
-    #[arg(long, value_name = "N", default_value_t = 8, value_parser = clap::value_parser!(u32).range(1..=1000))]
-    pub clients: u32,
-    /// Number of keys
-    #[arg(long, value_name = "N", default_value_t = 64, value_parser = clap::value_parser!(u32).range(1..=10_000))]
-    pub keys: u32,
-    /// Maximum number of requests per second, all clients together
-    #[arg(long, value_name = "N", default_value_t = 200, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
-    pub rate: u32,
-    /// Options of every run.
-    #[command(flatten)]
-    pub run: RunOptions,
+pub struct ReportArgs {
+    /// Directory of a run, or one with the journals of all servers (`node --record DIR`)
+    pub dir: PathBuf,
+    /// For journals alone: a process that was killed, so its journal may end abruptly. `n1-2` is the second start of n1
+    #[arg(long, value_name = "INCARNATION", value_parser = incarnation)]
+    pub killed: Vec<IncarnationId>,
 }
 
 /// Arguments of `lab diagnose`.
@@ -303,4 +289,9 @@ fn chaos_help() -> String {
 fn reads(text: &str) -> Result<(u32, u32), String> {
     scenario::ratio(text)
         .ok_or_else(|| format!("`{text}` is not a ratio of reads to writes such as 1:1 or 9:1"))
+}
+
+fn incarnation(text: &str) -> Result<IncarnationId, String> {
+    let named = journal::named(&format!("{text}{}", journal::SUFFIX));
+    named.ok_or_else(|| format!("`{text}` is not an incarnation such as n1-2"))
 }

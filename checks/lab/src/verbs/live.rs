@@ -1,17 +1,18 @@
 //! The verbs of `lab` that start a cluster of processes, and those that control one that is running.
 
-use std::path::Path;
-
 use raftlab_check::cli::{Common, WriteOut};
 use raftlab_check::console::{Console, fit};
 use raftlab_check::failure::Failure;
 use raftlab_check::nearest::unknown;
 use raftlab_check::verdict::exit;
+use raftlab_judge::journals::{self, Options};
+use raftlab_node::journal;
 
-use super::cli::{ChaosArgs, LoadArgs, On, SoakArgs, UpArgs, Which};
+use super::cli::{ChaosArgs, LoadArgs, On, ReportArgs, UpArgs, Which};
 use super::control::{Conversation, Reply, Request, find};
 use super::start::Start;
 use super::status;
+use crate::random::RandomArgs;
 use crate::report;
 use crate::report::judgements;
 use crate::run::seed::draw_seed;
@@ -45,18 +46,17 @@ pub fn up(args: &UpArgs, common: &Common, console: &Console) -> Result<u8, Failu
     start.run(&args.run, common, console)
 }
 
-/// `lab soak`: random faults under load.
+/// `lab random --on WHERE`: random faults under load, on real processes.
 ///
 /// # Errors
 ///
 /// If the cluster does not start, or a file cannot be written.
-pub fn soak(args: &SoakArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
-    let SoakArgs { on, lasts, nodes, clients, keys, rate, run } = args;
+pub fn soak(args: &RandomArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
+    let RandomArgs { on, lasts, nodes, run, .. } = args;
     let seed = common.seed.unwrap_or_else(draw_seed);
-    let load = Load { clients: *clients, keys: *keys, rate: Some(*rate), ..Load::default() };
+    let load = Load { clients: 8, keys: 64, rate: Some(200), ..Load::default() };
     let scenario = scenario::soak(seed, *lasts, *nodes, load);
-    let options = format!("--nodes {nodes} --clients {clients} --keys {keys} --rate {rate}");
-    let command = format!("lab soak --for {}s {options} --on {on}", lasts.as_secs());
+    let command = format!("lab random --on {on} --for {} --nodes {nodes}", scenario::Time(*lasts));
     let common = Common { seed: Some(seed), ..common.clone() };
     Start::scenario(*on, command, scenario)?.run(run, &common, console)
 }
@@ -130,7 +130,21 @@ pub fn down(which: &Which, common: &Common, console: &Console) -> Result<u8, Fai
 /// # Errors
 ///
 /// If the directory contains no run, or cannot be written.
-pub fn report(dir: &Path, console: &Console) -> Result<u8, Failure> {
+pub fn report(ReportArgs { dir, killed }: &ReportArgs, console: &Console) -> Result<u8, Failure> {
+    let mut files = std::fs::read_dir(dir).into_iter().flatten().flatten();
+    if files.any(|file| file.file_name().to_str().and_then(journal::named).is_some()) {
+        let options = Options { killed: killed.iter().copied().collect(), ..Options::default() };
+        let checked = judgements::validation(journals::validate(dir, &options));
+        let (summary, findings) = checked.lines.split_first().expect("the first line is the summary");
+        for finding in findings {
+            console.print(&fit(&format!("✗ {finding}\n")));
+        }
+        console.print(&fit(&format!("VERDICT {}\n", checked.verdict.line(summary, checked.exit))));
+        return Ok(checked.exit);
+    }
+    if !killed.is_empty() {
+        return Err(Failure::usage("a run knows which processes it killed: leave out --killed"));
+    }
     let (text, exit) = report::report(dir, &judgements::judge(dir)?)?;
     console.print(&fit(&text));
     Ok(exit)

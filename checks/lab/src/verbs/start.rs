@@ -1,4 +1,4 @@
-//! Everything that the commands with a cluster of their own have in common: `lab up`, `run`, `demo`, `soak`.
+//! Everything that the commands with a cluster of their own have in common: `lab up`, `run`, `demo`, `random --on`.
 
 use std::fs::{self, File};
 use std::io;

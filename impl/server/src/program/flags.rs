@@ -80,7 +80,7 @@ pub struct Flags {
     /// Whether writes to the write-ahead log are synced to disk
     #[arg(long, value_enum, default_value_t, value_name = "WHEN")]
     pub fsync: Fsync,
-    /// Record every input of the Raft core in this directory, for `lab validate`
+    /// Record every input of the Raft core in this directory, for `lab report`
     #[arg(long, value_name = "DIR")]
     pub record: Option<PathBuf>,
     /// Format of log messages on stderr

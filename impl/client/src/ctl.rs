@@ -10,10 +10,7 @@ mod fault;
 mod kv;
 mod member;
 mod output;
-mod perf;
 mod snapshot;
-#[cfg(feature = "top")]
-pub mod top;
 mod wal;
 mod watch;
 
@@ -25,7 +22,7 @@ use std::time::Duration;
 use clap::{CommandFactory, Parser};
 
 pub use self::args::Cli;
-use self::args::{CheckCommand, Command, Common, EndpointCommand, SnapshotCommand, WalCommand};
+use self::args::{Command, Common, EndpointCommand, SnapshotCommand, WalCommand};
 use self::failure::Failure;
 use self::output::Output;
 use crate::client::{Client, Options, endpoints};
@@ -72,8 +69,6 @@ fn dispatch(cli: Cli) -> Result<(), Failure> {
                 .map_err(Failure::io("cannot create the manual page"))?;
             output.bytes(&page)
         }
-        #[cfg(feature = "top")]
-        Command::Top(args) => top::run(&args, &common, &output),
         command => block_on(run_online(command, &common, &output))?,
     }
 }
@@ -90,7 +85,6 @@ async fn run_online(command: Command, common: &Common, output: &Output) -> Resul
         Command::Member(command) => member::member(command, common, output).await,
         Command::MoveLeader { to } => member::move_leader(to, common, output).await,
         Command::Snapshot(SnapshotCommand::Save { file }) => snapshot::save(&file, common, output).await,
-        Command::Check(CheckCommand::Perf(args)) => perf::perf(&args, common, output).await,
         Command::Watch(args) => watch::watch(&args, common, output).await,
         Command::Fault(args) => fault::inject(&args, common, output).await,
         _ => Ok(()),

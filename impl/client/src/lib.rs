@@ -22,8 +22,6 @@
 //! # Ok(())
 //! # }
 //! ```
-//!
-//! The feature `top` adds the live table of `ctl top`.
 
 pub mod client;
 pub mod ctl;

@@ -105,7 +105,6 @@ fn each_error_has_its_exit_code() {
     check_exit("127.0.0.1:1", &["gett", "a"], 2, "a similar subcommand exists: 'get'");
     check_exit("127.0.0.1:1", &["cas", "a", "1"], 2, "--expected");
     check_exit("127.0.0.1:1", &["member", "add", "four", "--peer", "127.0.0.1:7004"], 2, "not a server name");
-    check_exit("127.0.0.1:1", &["top"], 2, "use --once to print the table once");
     let cluster = Cluster::start(2);
     cluster.state().leader = None;
     check_exit(&cluster.endpoints(), &[&["put", "a", "1"], &short[..]].concat(), 69, "is not the leader");
@@ -302,46 +301,6 @@ fn wal_verify_and_dump_find_damage() {
     assert!(empty.stderr.contains("contains no log"), "{empty:?}");
     assert_eq!(std::fs::read_dir(&dir).unwrap().count(), 0);
     std::fs::remove_dir_all(dir).unwrap();
-}
-
-#[test]
-fn check_perf_names_the_read_mode() {
-    let cluster = Cluster::start(1);
-    cluster.state().read_mode = "lease";
-    let perf = ["check", "perf", "--clients", "1,2", "--seconds", "0.2", "--warm-up", "10ms", "--keys", "20"];
-    let document = document(&cluster, &perf);
-    assert_eq!(document["schema"], "raftlab-perf/1");
-    let rows = document["rows"].as_array().unwrap();
-    let named: Vec<_> = rows
-        .iter()
-        .map(|row| (row["operation"].as_str().unwrap(), row["clients"].as_u64().unwrap()))
-        .collect();
-    assert_eq!(named, [("put", 1), ("put", 2), ("get-lease", 1), ("get-lease", 2)]);
-    for row in rows {
-        assert!(row["per_second"].as_f64().unwrap() > 0.0 && row["failed"] == 0, "{row}");
-        assert!(row["p50_ms"].as_f64() <= row["p99_ms"].as_f64(), "{row}");
-        assert!(row["p99_ms"].as_f64() <= row["p999_ms"].as_f64(), "{row}");
-    }
-    let cluster = Cluster::start(1);
-    let reads =
-        ["check", "perf", "--operation", "get", "--seconds", "0.05", "--warm-up", "0s", "--keys", "20"];
-    done(&cluster, &reads);
-    assert_eq!(cluster.state().store.len(), 20, "every read finds a value");
-}
-
-#[test]
-fn top_shows_all_servers() {
-    let cluster = Cluster::start(3);
-    let known = format!("{},{}", cluster.addresses()[1], unused_address());
-    let finished = ctl(&known, &["top", "--once", "--interval", "10ms"]);
-    assert_eq!(finished.exit, Some(0), "{finished:?}");
-    let lines: Vec<_> = finished.stdout.lines().collect();
-    assert!(lines[0].starts_with("3 of 4 servers · n1 leads in term 4 · quorum 2"), "{}", lines[0]);
-    assert!(lines[3].starts_with("n1       leader"), "{}", lines[3]);
-    assert!(lines[5].starts_with("n3       follower") && lines[5].contains("0.18 ms"), "{}", lines[5]);
-    assert!(lines[6].contains("cannot reach"), "{}", lines[6]);
-    let finished = ctl(&unused_address(), &["top", "--once", "--interval", "10ms"]);
-    assert_eq!(finished.exit, Some(69), "{finished:?}");
 }
 
 #[test]

@@ -52,18 +52,11 @@ fn all_commands_work_while_a_leader_is_killed() {
     let members = done(&cluster, &["member", "add", "n4", "--peer", &peer, "--http", &http, "-w", "simple"]);
     assert!(members.contains(&format!("n4\tvoter\t{peer}\t{http}\n")), "{members}");
     assert!(done(&cluster, &["move-leader", "n4"]).starts_with("n4 leads in term "));
-    let frame = done(&cluster, &["top", "--once", "--interval", "100ms"]);
-    assert!(frame.starts_with("4 of 4 servers · n4 leads in term "), "{frame}");
-
-    let perf = ["check", "perf", "--clients", "4", "--seconds", "0.3", "--warm-up", "50ms", "--keys", "50"];
-    let perf: Value = serde_json::from_str(&done(&cluster, &[&perf[..], &["-w", "json"]].concat())).unwrap();
-    let rows: Vec<_> = perf["rows"].as_array().unwrap().iter().map(|row| row["operation"].as_str()).collect();
-    assert_eq!(rows, [Some("put"), Some("get-index")]);
 
     let file = cluster.dir.join("saved");
     done(&cluster, &["snapshot", "save", file.to_str().unwrap()]);
     let store = Store::restore(&std::fs::read(&file).unwrap()).unwrap();
-    assert_eq!((store.len(), &*store.get(b"a").unwrap().value.0), (51, &b"2"[..]));
+    assert_eq!((store.len(), &*store.get(b"a").unwrap().value.0), (1, &b"2"[..]));
     (0..4).for_each(|at| assert_eq!(cluster.terminate(at), Some(0)));
     for at in 0..4 {
         let verified = done(&cluster, &["wal", "verify", cluster.data_dir(at).to_str().unwrap()]);

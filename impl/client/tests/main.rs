@@ -9,8 +9,6 @@ mod stub;
 #[allow(dead_code, reason = "the tests of the server use the rest")]
 #[path = "../../server/tests/support.rs"]
 mod support;
-#[cfg(feature = "top")]
-mod top;
 
 use std::env;
 use std::process::{Command, ExitCode};

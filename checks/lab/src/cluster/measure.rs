@@ -20,7 +20,7 @@ use crate::scenario::Measure;
 /// Start of the keys that measurements use. Their operations are not in the history.
 pub const KEY_PREFIX: &str = "measure/";
 
-/// Length of a value in bytes, as in `ctl check perf`.
+/// Length of a value in bytes.
 pub const VALUE_BYTES: usize = 256;
 
 /// Ratio of a window's length to that of the warm-up before it. During the warm-up, connections open and queues fill,

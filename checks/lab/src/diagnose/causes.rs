@@ -256,7 +256,7 @@ pub const CAUSES: &[Cause] = &[
         needs: Data::Queues,
         next: &[
             "Reduce the clients' load, or spread it over several clusters.",
-            "Check the leader's CPU and disk. `ctl check perf` measures what the machine can do.",
+            "Check the leader's CPU and disk. `lab load` measures what the machine can do.",
         ],
         elsewhere: &[
             "Find the clients that write most or ask for large ranges. Reduce their load, or give the servers more CPU.",

@@ -247,7 +247,7 @@ fn first_steps(cluster: &Cluster) -> String {
     let page = endpoints.first().map_or("", String::as_str);
     format!(
         "run     {}\nlook    http://{page}/status · http://{page}/metrics\ntry     export RAFTLAB_ENDPOINTS={}\n        \
-         lab ctl put greeting hello\n        lab ctl top\n        lab load --for 10s\n        lab chaos kill leader\n        \
+         lab ctl put greeting hello\n        lab chaos status\n        lab load --for 10s\n        lab chaos kill leader\n        \
          lab chaos start all\n        lab chaos --help\n        lab add {}\nend     lab down, or Ctrl-C: then the run is judged",
         run.dir().display(),
         endpoints.join(","),

@@ -90,12 +90,6 @@ pub enum Command {
     /// Inspect the write-ahead log of a stopped server, without changing it
     #[command(subcommand)]
     Wal(WalCommand),
-    /// Measure the performance of the cluster
-    #[command(subcommand)]
-    Check(CheckCommand),
-    /// Show all servers in a live table
-    #[cfg(feature = "top")]
-    Top(TopArgs),
     /// Print the events of servers as they happen
     Watch(WatchArgs),
     /// Inject a fault into servers that were started with --chaos, or heal all faults
@@ -271,63 +265,6 @@ pub enum WalCommand {
     },
 }
 
-/// Command of `check`.
-#[derive(Debug, Subcommand)]
-pub enum CheckCommand {
-    /// Measure throughput and latency with clients that each send one request at a time
-    Perf(PerfArgs),
-}
-
-/// Arguments of `check perf`.
-#[derive(Debug, Args)]
-pub struct PerfArgs {
-    /// Numbers of concurrent clients, each measured separately
-    #[arg(long, value_delimiter = ',', default_value = "16", value_name = "N,…", value_parser = clap::value_parser!(u16).range(1..=4096))]
-    pub clients: Vec<u16>,
-    /// Duration of each measurement, in seconds
-    #[arg(long, default_value = "5", value_name = "N", value_parser = seconds)]
-    pub seconds: Duration,
-    /// Warm-up before each measurement, which is not counted
-    #[arg(long, default_value = "1s", value_parser = duration, value_name = "TIME")]
-    pub warm_up: Duration,
-    /// Operations to measure
-    #[arg(long, value_enum, value_delimiter = ',', default_value = "put,get", value_name = "WHAT,…")]
-    pub operation: Vec<OperationArg>,
-    /// Number of keys
-    #[arg(long, default_value_t = 1000, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=10_000_000))]
-    pub keys: u64,
-    /// Size of values, in bytes
-    #[arg(long, default_value_t = 256, value_name = "N")]
-    pub value_bytes: usize,
-    /// Seed for the choice of keys [default: random]
-    #[arg(long, value_name = "N")]
-    pub seed: Option<u64>,
-    /// Choice whether to send commands in a session, which makes retries safe.
-    #[command(flatten)]
-    pub session: SessionArgs,
-}
-
-/// Operation to measure.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum OperationArg {
-    /// Writes
-    Put,
-    /// Linearizable reads
-    Get,
-}
-
-/// Arguments of `top`.
-#[cfg(feature = "top")]
-#[derive(Debug, Args)]
-pub struct TopArgs {
-    /// Print the table once as plain text, and exit
-    #[arg(long)]
-    pub once: bool,
-    /// Time between updates
-    #[arg(long, default_value = "1s", value_parser = duration, value_name = "TIME")]
-    pub interval: Duration,
-}
-
 /// Arguments of `watch`.
 #[derive(Debug, Args)]
 pub struct WatchArgs {
@@ -347,12 +284,6 @@ pub struct FaultArgs {
     /// File with the cluster's key, if the servers use --cluster-key-file
     #[arg(long, value_name = "FILE")]
     pub cluster_key_file: Option<PathBuf>,
-}
-
-/// Parses a number of seconds, such as `5` or `0.5`.
-fn seconds(text: &str) -> Result<Duration, String> {
-    let seconds = duration_or_seconds(text).ok().filter(|time| !time.is_zero() && *time <= DURATION_MAX);
-    seconds.ok_or_else(|| "expected a number of seconds above 0 and at most 86400".into())
 }
 
 impl From<ConsistencyArg> for Consistency {

@@ -94,6 +94,13 @@ fn section(part: &Part) -> String {
     });
     let text = paragraphs(&part.text);
     let evidence = evidence(part) + &systems(&part.systems);
+    let table = match &part.table[..] {
+        [] => String::new(),
+        [head, rows @ ..] => {
+            let rows: String = rows.iter().map(|own| row("td", own)).collect();
+            format!("<table>\n{}{rows}</table>\n", row("th", head))
+        }
+    };
     let links =
         part.links.iter().map(|(name, to)| format!("<a href=\"{}\">{}</a>", escape(to), escape(name)));
     let links = links.collect::<Vec<_>>().join(" · ");

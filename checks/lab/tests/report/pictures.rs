@@ -2,15 +2,20 @@
 
 use std::fs;
 
-use raftlab_lab::run::roles::{State, Timeline, timelines};
+use raftlab_check::stream::Role;
+use raftlab_lab::run::roles::{RoleInterval, State, Timeline, timelines};
 
 use super::runs::short;
 use super::scene::us;
 use super::{read, report, stream};
 
-/// Returns the states of a server from the third one on, each with its start in milliseconds.
-fn later_states(timeline: &Timeline) -> Vec<(u64, State)> {
-    timeline.intervals.iter().map(|own| ((own.span.from_us - us(0)) / 1000, own.state)).collect()
+/// Returns the roles of a server, each with its term and its start in milliseconds.
+fn roles(timeline: &Timeline) -> Vec<(Role, u64, u64)> {
+    let role = |own: &RoleInterval| match own.state {
+        State::Up { role, term } => Some((role, term, (own.span.from_us - us(0)) / 1000)),
+        State::Unheard | State::Down => None,
+    };
+    timeline.intervals.iter().filter_map(role).collect()
 }
 
 #[test]
@@ -31,7 +36,13 @@ fn late_events_and_samples_do_not_confuse_the_roles() {
         + &sample(6350, "n3", r#""reachable":false"#);
     fs::write(dir.join("samples.jsonl"), samples).expect("a file can be written");
     let all = timelines(&raftlab_lab::run::read::read(&dir).expect("a run"));
-    panic!("{all:?}");
+    assert_eq!(
+        roles(&all[0])[2..],
+        [(Role::Leader, 1, 445), (Role::Follower, 1, 4200), (Role::Follower, 2, 4600)]
+    );
+    assert_eq!(roles(&all[1])[2..], [(Role::Candidate, 2, 3150), (Role::Leader, 2, 3200)]);
+    let silences: Vec<_> = all.iter().flat_map(|own| &own.silences).map(|span| span.from_us).collect();
+    assert_eq!(silences, [us(6300)], "one missed sample is not an outage, two are");
 }
 
 #[test]

@@ -129,7 +129,7 @@ impl Timers {
     }
 
     /// Stops a timer, because the host has fired it itself.
-    pub fn forget(&mut self, timer: Timer) {
+    fn forget(&mut self, timer: Timer) {
         self.due[timer as usize] = None;
     }
 

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use raftlab_check::stream::Role;
+use raftlab_lab::run::sample::Role;
 use raftlab_lab::run::roles::{RoleInterval, State, Timeline, timelines};
 
 use super::runs::short;

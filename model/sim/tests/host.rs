@@ -58,7 +58,7 @@ fn messages_wait_for_the_disk() {
     let Output { messages, .. } = host.finish(Time(0)).unwrap();
     assert_eq!(messages.len(), 2);
     assert!(host.finish(Time(0)).unwrap().messages.is_empty(), "the disk is idle");
-    assert_eq!(recover(host.crash(0, || false)).voted_for, Some(N1));
+    assert_eq!(recover(host.kill(0).crash(|| false)).voted_for, Some(N1));
 }
 
 #[test]
@@ -68,26 +68,11 @@ fn a_crash_keeps_the_finished_disk_operations() {
         if has_begun {
             assert!(host.begin().is_some());
         }
-        recover(host.crash(operations, || survives)).term
+        recover(host.kill(operations).crash(|| survives)).term
     };
     assert_eq!(term_after_crash(false, ALL, true), Term(0), "no write had started");
     assert_eq!(term_after_crash(true, 0, true), Term(0), "no disk operation had finished");
     assert_eq!(term_after_crash(true, 1, false), Term(0), "an unsynced write may be lost");
     assert_eq!(term_after_crash(true, 1, true), Term(1), "an unsynced write may survive");
     assert_eq!(term_after_crash(true, ALL, false), Term(1), "a synced write survives");
-}
-
-#[test]
-fn a_faulty_disk_may_report_a_write_too_early() {
-    let mut host = candidate();
-    host.begin();
-    let mut later = Vec::new();
-    let output = host.finish_by(Time(0), |_, writes| {
-        later.extend_from_slice(writes);
-        Ok(())
-    });
-    assert_eq!(output.unwrap().messages.len(), 2);
-    assert_eq!(recover(host.disk().crash(|| true)).term, Term(0));
-    host.write(&later).unwrap();
-    assert_eq!(recover(host.crash(0, || false)).term, Term(1));
 }

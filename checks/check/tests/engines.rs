@@ -6,7 +6,7 @@ use raftlab_check::search::{Engine, Outcome, Plan, search};
 use raftlab_explorer::Mode;
 use raftlab_model::Setup;
 
-use crate::share::tenth;
+use crate::share::{Share, long_test};
 
 /// Maximum number of states. Larger worlds are skipped.
 const STATES_MAX: u64 = 100_000;
@@ -17,13 +17,13 @@ fn searched(scope: &Scope, plan: &Plan) -> Outcome {
 }
 
 /// Returns the small worlds with stateright's results. The explorer, which is faster, finds out which worlds are small.
-fn worlds() -> Vec<(&'static Scope, Outcome)> {
+fn worlds(share: Share) -> Vec<(&'static Scope, Outcome)> {
     let quick = Plan { max_states: Some(STATES_MAX), symmetry: false, ..Plan::default() };
     let plan = Plan { engine: Engine::StaterightBfs, ..Plan::default() };
     let scopes = CHECKS.iter().flat_map(|check| check.quick);
     let small: Vec<_> = scopes.filter(|scope| searched(scope, &quick).limit.is_none()).collect();
     assert!(small.len() >= 8, "only {} worlds are small", small.len());
-    tenth(small).map(|scope| (scope, searched(scope, &plan))).collect()
+    share.of(small).map(|scope| (scope, searched(scope, &plan))).collect()
 }
 
 /// Returns the results that do not depend on symmetry reduction.
@@ -31,9 +31,8 @@ fn found(outcome: &Outcome) -> impl PartialEq + std::fmt::Debug {
     (outcome.verdict(), outcome.states_full, outcome.progress.depth, outcome.witnesses.clone())
 }
 
-#[test]
-fn explorer_and_stateright_agree() {
-    for (scope, expected) in &worlds() {
+fn explorer_and_stateright_agree(share: Share) {
+    for (scope, expected) in &worlds(share) {
         let bounds = scope.bounds;
         for threads in [1, 2] {
             let plan = Plan { threads, ..Plan::default() };
@@ -54,3 +53,4 @@ fn explorer_and_stateright_agree() {
         }
     }
 }
+long_test!(explorer_and_stateright_agree);

@@ -10,7 +10,7 @@ use raftlab_core::Rule;
 use raftlab_lab::scenario::library::SCENARIOS;
 use raftlab_model::Property;
 
-use crate::share::tenth;
+use crate::share::{Share, long_test};
 
 fn checks_dir() -> PathBuf {
     crate::repository().join("checks")
@@ -166,8 +166,7 @@ fn captured_runs_can_be_repeated() {
 }
 
 /// `bench/weakenings.txt` has a row for each weakening, and the simulator confirms some of them.
-#[test]
-fn the_table_of_weakenings_is_complete_and_correct() {
+fn the_table_of_weakenings_is_complete_and_correct(share: Share) {
     let table = read(&checks_dir().join("bench/weakenings.txt"));
     let row = |name: &str| {
         let found = table.lines().find(|line| line.split_whitespace().next() == Some(name));
@@ -189,7 +188,7 @@ fn the_table_of_weakenings_is_complete_and_correct() {
     );
     let readme = read(&checks_dir().join("../README.md")).split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(readme.contains(&sentence), "the README does not contain: {sentence}");
-    for rule in tenth([
+    for rule in share.of([
         "commit-own-term",
         "pre-vote-first",
         "leader-disk-works",
@@ -210,3 +209,4 @@ fn the_table_of_weakenings_is_complete_and_correct() {
         assert!(output.contains(row(rule)), "{output}\ndiffers from the table:\n{}", row(rule));
     }
 }
+long_test!(the_table_of_weakenings_is_complete_and_correct);

@@ -1,8 +1,6 @@
 //! Audit of dead messages: delivering one must change nothing, now and in every later state, and removing them must
 //! not remove any state of the servers.
 
-use crate::share;
-
 use std::collections::{BTreeSet, HashSet, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
@@ -11,6 +9,8 @@ use raftlab_model::{
     Action, Bounds, Event, HostBug, NO_PANIC, Property, RaftModel, Server, ServerActor, Setup, StepOutput,
     Weakening, World, actor_id, dead_is_sound_for, is_dead, node,
 };
+
+use crate::share::{Share, long_test};
 
 /// A world in which dead messages are not removed.
 struct Audit {
@@ -124,9 +124,8 @@ impl Random {
 
 const REPLIES: [&str; 3] = ["AppendReply", "NewerTerm", "VoteReply"];
 
-#[test]
-fn dead_messages_have_no_effect_in_small_worlds() {
-    for bounds in share::tenth([
+fn dead_messages_have_no_effect_in_small_worlds(share: Share) {
+    for bounds in share.of([
         "3 servers · terms <= 1 · crashes <= 1",
         "3 servers · terms <= 1 · proposals <= 1",
         "3 servers · terms <= 1 · proposals <= 1 · bag network",
@@ -150,6 +149,7 @@ fn dead_messages_have_no_effect_in_small_worlds() {
         assert!(all, "{bounds}: the search stopped after {checked} states");
     }
 }
+long_test!(dead_messages_have_no_effect_in_small_worlds);
 
 const LARGE: [&str; 8] = [
     "3 servers · terms <= 3 · proposals <= 1 · heartbeats <= 1 · retries <= 1 · crashes <= 1 · compactions <= 3",
@@ -162,22 +162,22 @@ const LARGE: [&str; 8] = [
     "3 servers · terms <= 3 · proposals <= 1 · heartbeats <= 1 · crashes <= 2 · buffered disk · pre-vote · check-quorum · disregard-votes",
 ];
 
-#[test]
-fn dead_messages_have_no_effect_at_the_start_of_large_worlds() {
-    for bounds in share::tenth(LARGE) {
+fn dead_messages_have_no_effect_at_the_start_of_large_worlds(share: Share) {
+    for bounds in share.of(LARGE) {
         let mut audit = Audit::new(bounds, None);
         audit.search(20_000).unwrap_or_else(|why| panic!("{bounds}: {why}"));
     }
 }
+long_test!(dead_messages_have_no_effect_at_the_start_of_large_worlds);
 
-#[test]
-fn dead_messages_have_no_effect_on_random_walks() {
-    for bounds in share::tenth(LARGE) {
+fn dead_messages_have_no_effect_on_random_walks(share: Share) {
+    for bounds in share.of(LARGE) {
         let mut audit = Audit::new(bounds, None);
         audit.walk(60, 150).unwrap_or_else(|why| panic!("{bounds}: {why}"));
         assert!(REPLIES.iter().all(|kind| audit.checked.contains(kind)), "{bounds}: {:?}", audit.checked);
     }
 }
+long_test!(dead_messages_have_no_effect_on_random_walks);
 
 /// Returns all states of the servers that a world can reach, ignoring the messages in flight, and the number of all
 /// states.
@@ -243,7 +243,7 @@ fn weakenings() -> impl Iterator<Item = Weakening> {
     Rule::ALL.iter().copied().map(Weakening::Rule).chain(HostBug::ALL.map(Weakening::HostBug))
 }
 
-fn audit_weakened(weakening: Weakening) -> Result<(), String> {
+fn audit_weakened(share: Share, weakening: Weakening) -> Result<(), String> {
     for bounds in WEAKENED {
         let mut audit = Audit::new(bounds, Some(weakening));
         audit
@@ -254,17 +254,17 @@ fn audit_weakened(weakening: Weakening) -> Result<(), String> {
     Ok(())
 }
 
-#[test]
-fn dead_messages_have_no_effect_in_weakened_worlds() {
-    let failed: Vec<_> = share::tenth(weakenings().filter(|weakening| dead_is_sound_for(Some(*weakening))))
-        .filter_map(|weakening| audit_weakened(weakening).err())
+fn dead_messages_have_no_effect_in_weakened_worlds(share: Share) {
+    let failed: Vec<_> = share
+        .of(weakenings().filter(|weakening| dead_is_sound_for(Some(*weakening))))
+        .filter_map(|weakening| audit_weakened(share, weakening).err())
         .collect();
     assert!(failed.is_empty(), "{}", failed.join("\n"));
 }
+long_test!(dead_messages_have_no_effect_in_weakened_worlds);
 
 /// The audit can fail: it detects every weakening that is known to revive dead messages.
-#[test]
-fn the_audit_detects_weakenings_that_revive_dead_messages() {
+fn the_audit_detects_weakenings_that_revive_dead_messages(share: Share) {
     for weakening in [
         Weakening::Rule(Rule::TermNeverFalls),
         Weakening::Rule(Rule::VotesOfThisTerm),
@@ -276,6 +276,7 @@ fn the_audit_detects_weakenings_that_revive_dead_messages() {
         Weakening::HostBug(HostBug::TruncateAppendTorn),
     ] {
         assert!(!dead_is_sound_for(Some(weakening)));
-        assert!(audit_weakened(weakening).is_err(), "{weakening:?} passes the audit");
+        assert!(audit_weakened(share, weakening).is_err(), "{weakening:?} passes the audit");
     }
 }
+long_test!(the_audit_detects_weakenings_that_revive_dead_messages);

@@ -14,6 +14,8 @@ use raftlab_model::{
     Server, ServerActor, Setup, StepViolation, Tick, Weakening, World,
 };
 
+use crate::share::{Share, long_test};
+
 /// Maximum number of states to visit. Each violation below is found earlier.
 const STATES_MAX: usize = 60_000;
 
@@ -127,13 +129,13 @@ fn every_property_is_violated_by_its_weakening() {
     assert!(holds.is_empty(), "not violated: {holds:?}");
 }
 
-#[test]
-fn every_property_holds_without_the_weakening() {
-    for (name, _, causes) in crate::share::tenth(NEGATIVE_CONTROLS) {
+fn every_property_holds_without_the_weakening(share: Share) {
+    for (name, _, causes) in share.of(NEGATIVE_CONTROLS) {
         let setup = Setup { focus: Some(property(name)), ..Setup::new(bounds(causes)) };
         assert_eq!(violation(setup), None, "{name}");
     }
 }
+long_test!(every_property_holds_without_the_weakening);
 
 /// Returns entries of these terms.
 fn entries(terms: &[u64]) -> Vec<Entry> {

@@ -1,12 +1,37 @@
-//! Long tests run a tenth of their cases. `RAFTLAB_TENTH` selects which one, from 0 to 9, or `all` cases.
+//! Long tests, each as two: `some_cases` always runs the same tenth of its cases, and `all_cases` is ignored unless it is
+//! asked for: `cargo test --workspace -- --ignored all_cases`.
 
-/// Returns the cases to run now: a tenth, and at least one.
-pub fn tenth<T>(cases: impl IntoIterator<Item = T>) -> impl Iterator<Item = T> {
-    let chosen = std::env::var("RAFTLAB_TENTH").unwrap_or_else(|_| "0".to_string());
-    let chosen: Option<usize> =
-        (chosen != "all").then(|| chosen.parse().expect("RAFTLAB_TENTH is 0 to 9, or `all`"));
-    let cases: Vec<T> = cases.into_iter().collect();
-    let parts = cases.len().clamp(1, 10);
-    let is_chosen = move |place: usize| chosen.is_none_or(|chosen| place % parts == chosen % parts);
-    cases.into_iter().enumerate().filter(move |(place, _)| is_chosen(*place)).map(|(_, case)| case)
+/// Part of its cases that a long test runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Share {
+    Tenth,
+    All,
 }
+
+impl Share {
+    /// Returns the cases to run, at least one.
+    pub fn of<T>(self, cases: impl IntoIterator<Item = T>) -> impl Iterator<Item = T> {
+        cases.into_iter().step_by(if self == Share::All { 1 } else { 10 })
+    }
+}
+
+/// Declares both tests for a function that takes a [`Share`].
+macro_rules! long_test {
+    ($name:ident) => {
+        mod $name {
+            use crate::share::Share;
+
+            #[test]
+            fn some_cases() {
+                super::$name(Share::Tenth);
+            }
+
+            #[test]
+            #[ignore = "takes up to ten times as long"]
+            fn all_cases() {
+                super::$name(Share::All);
+            }
+        }
+    };
+}
+pub(crate) use long_test;

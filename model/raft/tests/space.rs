@@ -6,6 +6,8 @@
 use raftlab_model::{Bounds, RaftModel, Setup};
 use stateright::{Checker, Model};
 
+use crate::share::{Share, long_test};
+
 /// State counts, with one thread and all properties checked.
 const WORLDS: &[(&str, usize)] = &[
     ("3 servers · terms <= 1", 158),
@@ -51,17 +53,17 @@ fn two_runs_find_the_same_count() {
     }
 }
 
-#[test]
-fn depth_first_search_finds_the_same_count() {
-    for (bounds, states) in crate::share::tenth(WORLDS) {
+fn depth_first_search_finds_the_same_count(share: Share) {
+    for (bounds, states) in share.of(WORLDS) {
         assert_eq!(states_by_dfs(bounds), *states, "{bounds}");
     }
 }
+long_test!(depth_first_search_finds_the_same_count);
 
-#[test]
-fn two_threads_find_the_same_count() {
-    for (bounds, states) in crate::share::tenth(WORLDS) {
+fn two_threads_find_the_same_count(share: Share) {
+    for (bounds, states) in share.of(WORLDS) {
         let checker = model(bounds).checker().threads(2).spawn_bfs().join();
         assert_eq!(checker.unique_state_count(), *states, "{bounds}");
     }
 }
+long_test!(two_threads_find_the_same_count);

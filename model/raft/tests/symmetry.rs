@@ -4,8 +4,6 @@
 //! The audit does not rely on the search that uses the reduction. It takes steps with the servers' own code, renames
 //! whole worlds, and finds orbits by trying every permutation.
 
-use crate::share;
-
 use std::collections::{BTreeSet, HashSet, VecDeque};
 use std::convert::Infallible;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -19,6 +17,8 @@ use raftlab_model::{
     Server, ServerActor, Setup, StepOutput, WITNESSES, Weakening, Witness, World, actor_id,
     dead_is_sound_for, is_dead, node, symmetry_is_sound_for,
 };
+
+use crate::share::{Share, long_test};
 
 /// A function that renames a server. The audit must detect wrong ones.
 type Rename = fn(&Renaming, &Server) -> Server;
@@ -321,15 +321,15 @@ const WITHOUT_DEAD_MESSAGES: [&str; 13] = [
     "3 servers · 2 initial voters · terms <= 1 · timeouts <= 1 · changes <= 2",
 ];
 
-#[test]
-fn servers_are_interchangeable_in_small_worlds() {
+fn servers_are_interchangeable_in_small_worlds(share: Share) {
     let with = WITH_DEAD_MESSAGES.map(|bounds| Setup { remove_dead: false, ..setup(bounds) });
-    for setup in share::tenth(with.into_iter().chain(WITHOUT_DEAD_MESSAGES.map(setup))) {
+    for setup in share.of(with.into_iter().chain(WITHOUT_DEAD_MESSAGES.map(setup))) {
         let bounds = setup.bounds.clone();
         let mut audit = Audit::new(setup);
         audit.search(usize::MAX).unwrap_or_else(|why| panic!("{bounds}: {why}"));
     }
 }
+long_test!(servers_are_interchangeable_in_small_worlds);
 
 /// Worlds that are too large for a complete search.
 const LARGE: [&str; 4] = [
@@ -339,14 +339,14 @@ const LARGE: [&str; 4] = [
     "3 servers · terms <= 3 · proposals <= 1 · heartbeats <= 1 · crashes <= 1 · buffered disk · pre-vote · check-quorum · disregard-votes",
 ];
 
-#[test]
-fn servers_are_interchangeable_in_large_worlds() {
-    for bounds in share::tenth(LARGE) {
+fn servers_are_interchangeable_in_large_worlds(share: Share) {
+    for bounds in share.of(LARGE) {
         let mut audit = Audit::new(Setup { remove_dead: false, ..setup(bounds) });
         let checked = audit.search(3_000).and_then(|()| audit.walk(60, 100));
         checked.unwrap_or_else(|why| panic!("{bounds}: {why}"));
     }
 }
+long_test!(servers_are_interchangeable_in_large_worlds);
 
 /// Bounds in which weakenings have an effect: all causes, and both kinds of disk.
 const WEAKENED: [&str; 4] = [
@@ -369,11 +369,9 @@ fn weakenings() -> impl Iterator<Item = Weakening> {
 
 /// Audits every weakened world, and returns the properties that were violated. If `focus` is given, other step
 /// properties are not checked.
-fn audit_weakened(focus: Option<&'static Property>) -> BTreeSet<&'static str> {
+fn audit_weakened(share: Share, focus: Option<&'static Property>) -> BTreeSet<&'static str> {
     let mut violated = BTreeSet::new();
-    for weakening in
-        share::tenth(weakenings().map(Some).filter(|weakening| symmetry_is_sound_for(*weakening)))
-    {
+    for weakening in share.of(weakenings().map(Some).filter(|weakening| symmetry_is_sound_for(*weakening))) {
         for bounds in WEAKENED {
             let remove_dead = dead_is_sound_for(weakening);
             let mut audit = Audit::new(Setup { weakening, focus, remove_dead, ..setup(bounds) });
@@ -385,13 +383,12 @@ fn audit_weakened(focus: Option<&'static Property>) -> BTreeSet<&'static str> {
     violated
 }
 
-#[test]
-fn servers_are_interchangeable_in_weakened_worlds() {
+fn servers_are_interchangeable_in_weakened_worlds(share: Share) {
     let all = PROPERTIES.iter().chain(SESSIONS).map(|property| property.name);
     // No weakening makes a server grow without end.
     let all: BTreeSet<_> = all.filter(|name| *name != NO_GROWTH).collect();
-    let is_everything = std::env::var("RAFTLAB_TENTH").is_ok_and(|chosen| chosen == "all");
-    let mut violated = audit_weakened(None);
+    let is_everything = share == Share::All;
+    let mut violated = audit_weakened(share, None);
     for (rule, bounds) in SEARCHED {
         let weakening = Some(Weakening::Rule(rule));
         let remove_dead = dead_is_sound_for(weakening);
@@ -405,12 +402,13 @@ fn servers_are_interchangeable_in_weakened_worlds() {
         all.difference(&violated)
     );
 }
+long_test!(servers_are_interchangeable_in_weakened_worlds);
 
 /// Normally a server stops after it violates a step property. Here it continues.
-#[test]
-fn servers_are_interchangeable_after_a_violated_step_property() {
-    audit_weakened(Property::named(NO_PANIC));
+fn servers_are_interchangeable_after_a_violated_step_property(share: Share) {
+    audit_weakened(share, Property::named(NO_PANIC));
 }
+long_test!(servers_are_interchangeable_after_a_violated_step_property);
 
 /// Worlds, with their numbers of states and of orbits.
 const ORBITS: &[(&str, usize, usize)] = &[
@@ -472,13 +470,13 @@ fn orbits(setup: Setup, limit: usize) -> Result<(usize, usize), String> {
     Ok((states.len(), sizes.len()))
 }
 
-#[test]
-fn orbits_are_complete() {
-    for (bounds, states, found) in share::tenth(ORBITS) {
+fn orbits_are_complete(share: Share) {
+    for (bounds, states, found) in share.of(ORBITS) {
         let counted = orbits(setup(bounds), usize::MAX).unwrap_or_else(|why| panic!("{bounds}: {why}"));
         assert_eq!(counted, (*states, *found), "{bounds}");
     }
 }
+long_test!(orbits_are_complete);
 
 /// The audit can fail: it detects a search that stops too early.
 #[test]

@@ -7,16 +7,14 @@ use raftlab_judge::journals::validate;
 use raftlab_node::node::Event;
 use raftlab_node::replica::DiskIo;
 
-use crate::share::tenth;
-
 use super::manual_cluster::ManualCluster;
 use super::world::{put, run_with_faults, scratch};
+use crate::share::{Share, long_test};
 
 /// The servers crash, lose messages, take snapshots and change their configuration. Other tests show that each property
 /// can fail.
-#[test]
-fn correct_servers_pass_and_every_property_is_checked() {
-    for seed in tenth(1..=12) {
+fn correct_servers_pass_and_every_property_is_checked(share: Share) {
+    for seed in share.of(1..=12) {
         let dir = scratch(&format!("story-{seed}"));
         let mut world =
             run_with_faults(&dir, seed, if seed % 4 == 0 { DiskIo::Inline } else { DiskIo::Parallel });
@@ -35,6 +33,7 @@ fn correct_servers_pass_and_every_property_is_checked() {
         assert!(totals.applied > 60 && totals.leaders > 1 && totals.snapshots > 3, "seed {seed}: {totals:?}");
     }
 }
+long_test!(correct_servers_pass_and_every_property_is_checked);
 
 #[test]
 fn the_same_run_always_has_the_same_report() {

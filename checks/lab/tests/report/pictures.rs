@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use raftlab_lab::run::sample::Role;
 use raftlab_lab::run::roles::{RoleInterval, State, Timeline, timelines};
+use raftlab_lab::run::sample::Role;
 
 use super::runs::short;
 use super::scene::us;

@@ -68,6 +68,7 @@ const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Options of a process.
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "independent switches")]
 pub struct Options {
     /// ID of the cluster, derived from its token.
     pub cluster: u128,

@@ -243,7 +243,7 @@ fn weakenings() -> impl Iterator<Item = Weakening> {
     Rule::ALL.iter().copied().map(Weakening::Rule).chain(HostBug::ALL.map(Weakening::HostBug))
 }
 
-fn audit_weakened(share: Share, weakening: Weakening) -> Result<(), String> {
+fn audit_weakened(weakening: Weakening) -> Result<(), String> {
     for bounds in WEAKENED {
         let mut audit = Audit::new(bounds, Some(weakening));
         audit
@@ -257,14 +257,15 @@ fn audit_weakened(share: Share, weakening: Weakening) -> Result<(), String> {
 fn dead_messages_have_no_effect_in_weakened_worlds(share: Share) {
     let failed: Vec<_> = share
         .of(weakenings().filter(|weakening| dead_is_sound_for(Some(*weakening))))
-        .filter_map(|weakening| audit_weakened(share, weakening).err())
+        .filter_map(|weakening| audit_weakened(weakening).err())
         .collect();
     assert!(failed.is_empty(), "{}", failed.join("\n"));
 }
 long_test!(dead_messages_have_no_effect_in_weakened_worlds);
 
 /// The audit can fail: it detects every weakening that is known to revive dead messages.
-fn the_audit_detects_weakenings_that_revive_dead_messages(share: Share) {
+#[test]
+fn the_audit_detects_weakenings_that_revive_dead_messages() {
     for weakening in [
         Weakening::Rule(Rule::TermNeverFalls),
         Weakening::Rule(Rule::VotesOfThisTerm),
@@ -276,7 +277,6 @@ fn the_audit_detects_weakenings_that_revive_dead_messages(share: Share) {
         Weakening::HostBug(HostBug::TruncateAppendTorn),
     ] {
         assert!(!dead_is_sound_for(Some(weakening)));
-        assert!(audit_weakened(share, weakening).is_err(), "{weakening:?} passes the audit");
+        assert!(audit_weakened(weakening).is_err(), "{weakening:?} passes the audit");
     }
 }
-long_test!(the_audit_detects_weakenings_that_revive_dead_messages);

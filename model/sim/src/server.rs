@@ -250,10 +250,10 @@ impl Server {
             None => (self.refusal, self.excuses.log_is_damaged) = (None, false),
             Some(StartError::Stalls(_)) => {}
             Some(StartError::Log(_)) if self.excuses.log_is_damaged => {
-                self.refusal = Some(Refusal::DamagedLog)
+                self.refusal = Some(Refusal::DamagedLog);
             }
             Some(error) => {
-                _ = self.failure.get_or_insert_with(|| format!("{} did not start: {error}", self.id))
+                self.failure.get_or_insert_with(|| format!("{} did not start: {error}", self.id));
             }
         }
     }

@@ -27,7 +27,8 @@ fn start(disk: MemoryDisk) -> Host {
 /// Returns a server that has just started an election.
 fn candidate() -> Host {
     let mut host = start(MemoryDisk::default());
-    let output = host.node.fire_timer(Time(0), Timer::Election).unwrap();
+    assert!(host.node.expire(Timer::Election, Time(0)));
+    let output = host.node.wake(Time(0)).unwrap();
     assert!(output.messages.is_empty(), "the vote must be durable before RequestVote is sent: {output:?}");
     host
 }
@@ -39,13 +40,14 @@ fn recover(disk: MemoryDisk) -> Durable {
 #[test]
 fn a_timer_fired_by_the_caller_restarts() {
     let mut host = start(MemoryDisk::default());
-    let due = host.node.due(Timer::Election).expect("the timer is running");
+    let due = host.node.next_wake().expect("the timer is running");
     assert!((Time(10)..Time(21)).contains(&due), "{due:?}");
-    drop(host.node.fire_timer(Time(3), Timer::Election).unwrap());
+    assert!(host.node.expire(Timer::Election, Time(3)));
+    drop(host.node.wake(Time(3)).unwrap());
     assert_eq!(host.node.replica().raft().term(), Term(1));
-    let again = host.node.due(Timer::Election).expect("a candidate needs an election timer");
+    let again = host.node.next_wake().expect("a candidate needs an election timer");
     assert!(again >= Time(13), "the timer must restart: {again:?}");
-    assert_eq!(host.node.due(Timer::Heartbeat), None);
+    assert!(!host.node.expire(Timer::Heartbeat, Time(3)));
 }
 
 #[test]

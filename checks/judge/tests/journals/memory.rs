@@ -41,13 +41,9 @@ fn without_outcomes(mut journals: Journals) -> Journals {
     journals
 }
 
-/// Returns a report without the fields that may differ.
-fn comparable(report: &Report) -> serde_json::Value {
-    let mut comparable = serde_json::to_value(report).unwrap();
-    comparable["seconds"] = 0.into();
-    // Only journals in a directory have figures.
-    comparable["figures"] = ().into();
-    comparable
+/// Returns a report without its duration, and without what only journals in a directory have.
+fn comparable(Report { verdict, exit, totals, findings, properties, .. }: &Report) -> String {
+    format!("{verdict} {exit} {totals:?} {findings:?} {properties:?}")
 }
 
 /// Elects n1, commits an entry, restarts n1 and elects it again. n3 also votes for n2 if its rule is disabled.

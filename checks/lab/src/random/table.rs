@@ -30,7 +30,7 @@ pub fn without(names: &[String], args: &RandomArgs, console: &Console) -> Result
         names.iter().map(|name| named(name)).collect::<Result<Vec<_>, _>>()?
     };
     let print = |name: &str, seeds: &str, property: &str| {
-        console.print(&fit(&format!("{name:30} {seeds:>6}  {property}\n")))
+        console.print(&fit(&format!("{name:30} {seeds:>6}  {property}\n")));
     };
     print("weakening", "seeds", "violated in the simulator");
     let (mut found, mut tried) = (0, 0);

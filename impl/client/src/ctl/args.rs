@@ -8,7 +8,7 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 use raftlab_core::NodeId;
 use raftlab_node::api::Consistency;
 use raftlab_node::peers::server_name;
-use raftlab_units::{DURATION_MAX, duration, duration_or_seconds};
+use raftlab_units::duration;
 
 /// Read, write and administer a raftlab cluster
 #[derive(Debug, Parser)]

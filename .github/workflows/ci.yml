@@ -1,0 +1,21 @@
+# The checks that every change must pass.
+name: CI
+on:
+  push:
+    branches: [main]
+  pull_request:
+permissions:
+  contents: read
+jobs:
+  run:
+    runs-on: ubuntu-latest
+    # .ci/run installs Debian's packages of etcd and Chromium.
+    container:
+      image: rust:1-bookworm
+      # strace injects disk faults from outside.
+      options: --cap-add SYS_PTRACE
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - run: rustup component add clippy rustfmt
+      - run: .ci/run

@@ -1,0 +1,22 @@
+# The checks that take too long for every change.
+name: Nightly
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+permissions:
+  contents: read
+jobs:
+  all:
+    runs-on: ubuntu-latest
+    container:
+      image: rust:1-bookworm
+      # strace injects disk faults from outside.
+      options: --cap-add SYS_PTRACE
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v4
+      - run: rustup component add clippy rustfmt
+      # For the scenarios on hashicorp/raft.
+      - run: apt-get update && apt-get install -y golang-go golang-github-hashicorp-raft-boltdb-dev
+      - run: .ci/all

@@ -67,7 +67,9 @@ fn lose_after_commit(
     run_for(&mut world, 2 * SECOND);
     world.cut_power(behind);
     put(&mut world, "3");
-    all.iter().for_each(|id| _ = world.cut_power(*id));
+    for &id in &all {
+        world.cut_power(id);
+    }
     assert!(lose(&mut world, victim));
     world.start(victim).unwrap();
     world.start(behind).unwrap();
@@ -152,19 +154,29 @@ fn a_server_returns_once_its_disk_is_mounted_again() {
 fn an_empty_start_that_wrote_nothing_does_not_discredit_the_real_disk() {
     let mut world = World::new(8, spec(), Durations::default(), Box::new(NoObserver));
     let (victim, late) = (NodeId(2), NodeId(5));
-    servers(5).into_iter().for_each(|id| world.add(id, JoinMode::InitialVoters(servers(5))));
-    servers(4).into_iter().for_each(|id| world.start(id).unwrap());
+    for id in servers(5) {
+        world.add(id, JoinMode::InitialVoters(servers(5)));
+    }
+    for id in servers(4) {
+        world.start(id).unwrap();
+    }
     elect_leader(&mut world);
     put(&mut world, "1");
-    servers(4).into_iter().for_each(|id| _ = world.stop(id));
+    for id in servers(4) {
+        world.stop(id);
+    }
     world.copy_disk(victim);
     world.wipe_disk(victim);
-    [victim, late].into_iter().for_each(|id| world.start(id).unwrap());
+    for id in [victim, late] {
+        world.start(id).unwrap();
+    }
     run_for(&mut world, 3 * SECOND);
     world.stop(victim);
     world.restore_disk(victim);
     // A majority needs both of them.
-    [NodeId(1), victim].into_iter().for_each(|id| world.start(id).unwrap());
+    for id in [NodeId(1), victim] {
+        world.start(id).unwrap();
+    }
     elect_leader(&mut world);
     assert_eq!(get(&mut world), value("1"));
     assert_eq!(refusal(&world, victim), None);

@@ -4,24 +4,61 @@
 //! it. Each of these bugs has happened in real systems or is described in the literature; the entry links to the
 //! reports.
 //!
-//! `check weaken RULE` finds the shortest execution, and `counterexamples/` keeps it.
+//! An entry is the header of `counterexamples/NAME.trace`, and the steps below it are the shortest execution, which
+//! `check weaken NAME` finds. The files are embedded when the program is built. Known bugs that the model cannot show
+//! have no trace: [`UNREACHABLE`] lists them.
+//!
+//! # Adding an entry
+//!
+//! 1. Add a [`Rule`](raftlab_core::Rule) to the core, or a [`HostBug`](raftlab_model::HostBug) to the model. A test fails
+//!    until it has an entry.
+//! 2. Create `counterexamples/NAME.trace` with only a header. Values start in column 11, and two spaces separate their
+//!    parts:
+//!
+//!    ```text
+//!    # Pre-votes are counted as votes, and one term has two leaders.
+//!    format    1
+//!    rule      pre-votes-are-no-votes
+//!    bug       prevote-counted-as-vote
+//!    order     liveness 9
+//!    way       rule
+//!    violates  Election Safety
+//!    seen in   canonical/raft#196  https://github.com/canonical/raft/issues/196
+//!    bounds    3 servers · terms <= 1 · pre-vote
+//!    ```
+//!
+//! 3. Run `cargo run --bin check -- weaken NAME --write`. It adds the steps and the figures of the search, and updates
+//!    `counterexamples/README.md`. Do the same after editing a header: `--write` writes the header that the program was
+//!    built with.
+//!
+//! | key | value |
+//! |---|---|
+//! | `rule` | Name of the file. For a host bug, `NAME  SECTION: STATEMENT`; a rule of the core has those two already. |
+//! | `bug` | Name of the bug that the linked reports have in common. |
+//! | `order` | Topic, and position within it. Entries with the same position are sorted by name. |
+//! | `way` | `rule` disables the rule of the same name, and `rule  commit-own-term` another one. `host  AckBeforeSync` adds that host bug. |
+//! | `violates` | Name of the property. |
+//! | `next` | Optional: the consequence after the last step, if that step does not show the harm yet. |
+//! | `seen in` | Name and address of a report of the bug. One line for each report. |
+//! | `published` | Optional: states and time that another model checker needed to find the bug. |
+//! | `bounds` | Bounds of the world, as small as possible. |
+//! | `found`, `rule on` | Figures of the searches without and with the rule. `--write` adds them. |
 
 mod code;
-mod durability;
-mod elections;
-mod liveness;
-mod membership;
-mod reads;
-mod replication;
-mod sessions;
-mod snapshots;
+mod entry;
 mod unreachable;
 
-use raftlab_core::Rule;
-use raftlab_model::{Bounds, HostBug, Property, Setup, Weakening};
+use std::sync::LazyLock;
+
+use raftlab_model::{Bounds, Property, Setup, Weakening};
+
+use crate::trace::Header;
 
 pub use code::{Code, code};
 pub use unreachable::{UNREACHABLE, Unreachable};
+
+/// Name and text of each trace in `counterexamples/`, sorted by name.
+const TRACES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/traces.rs"));
 
 /// A rule of Raft, and what breaks without it.
 #[derive(Debug)]
@@ -43,26 +80,32 @@ pub struct Counterexample {
     /// Name of the violated property.
     pub property: &'static str,
     /// Bounds of the world that shows the violation.
-    pub bounds: &'static str,
-    /// Reports of the bug in real systems: name and address.
-    pub seen_in: &'static [(&'static str, &'static str)],
-    /// States and time that another model checker needed to find this bug, as published; empty if unknown.
-    pub published: &'static str,
+    pub bounds: Bounds,
+    /// Text of the trace. Some executions take minutes to find again.
+    pub trace: &'static str,
+    /// Header of the trace, with the links to reports of the bug.
+    pub(crate) header: Header<'static>,
+    violated: &'static Property,
+    /// Position of the topic, and position within the topic.
+    order: (usize, u32),
 }
 
 /// Returns all entries: elections, replication, disks, liveness, membership, reads, snapshots, and client retries.
+///
+/// # Panics
+///
+/// Panics with file and line if a header is malformed. The tests therefore fail on such a build.
 pub fn all() -> impl Iterator<Item = &'static Counterexample> {
-    let groups = [
-        elections::EXHIBITS,
-        replication::EXHIBITS,
-        durability::EXHIBITS,
-        liveness::EXHIBITS,
-        membership::EXHIBITS,
-        reads::EXHIBITS,
-        snapshots::EXHIBITS,
-        sessions::EXHIBITS,
-    ];
-    groups.into_iter().flatten()
+    static ENTRIES: LazyLock<Result<Vec<Counterexample>, String>> = LazyLock::new(|| {
+        let parse = |&(name, trace)| {
+            Counterexample::parse(name, trace)
+                .map_err(|error| format!("counterexamples/{name}.trace: {error}"))
+        };
+        let mut entries = TRACES.iter().map(parse).collect::<Result<Vec<_>, _>>()?;
+        entries.sort_by_key(|entry| entry.order);
+        Ok(entries)
+    });
+    ENTRIES.as_ref().unwrap_or_else(|error| panic!("{error}")).iter()
 }
 
 /// Returns the counterexample for the rule or known bug called `name`.
@@ -73,66 +116,24 @@ pub fn named(name: &str) -> Option<&'static Counterexample> {
 }
 
 impl Counterexample {
-    /// Returns an entry that disables a rule in the core. Name, section and statement come from the rule, and the other
-    /// texts are empty.
-    const fn rule(rule: Rule) -> Counterexample {
-        Counterexample {
-            name: rule.name(),
-            section: rule.section(),
-            statement: rule.statement(),
-            weakening: Weakening::Rule(rule),
-            bug: "",
-            title: "",
-            next: "",
-            property: "",
-            bounds: "",
-            seen_in: &[],
-            published: "",
-        }
-    }
-
-    /// Returns an entry in which the core is correct, but the program around it has a bug. All texts are empty.
-    const fn host_bug(bug: HostBug) -> Counterexample {
-        Counterexample {
-            name: "",
-            section: "",
-            statement: "",
-            weakening: Weakening::HostBug(bug),
-            ..Counterexample::rule(Rule::TermNeverFalls)
-        }
-    }
-
     /// Returns the description of the violation in the last step, with what happens next.
     pub fn ending(&self, why: &str) -> String {
         if self.next.is_empty() { why.to_string() } else { format!("{why}. {}", self.next) }
     }
 
-    /// Looks up the violated property.
-    ///
-    /// # Panics
-    ///
-    /// Panics if the name is unknown. A test looks up all of them.
+    /// Returns the violated property.
     pub fn property(&self) -> &'static Property {
-        Property::named(self.property).expect("properties in the gallery exist")
-    }
-
-    /// Parses the bounds.
-    ///
-    /// # Panics
-    ///
-    /// Panics if they are malformed. A test parses all of them.
-    pub fn bounds(&self) -> Bounds {
-        self.bounds.parse().expect("bounds in the gallery are valid")
+        self.violated
     }
 
     /// Returns the world with the rule disabled, and the property to test.
     pub fn setup(&self) -> Setup {
-        Setup::new(self.bounds()).weakened(self.weakening, self.property())
+        Setup::new(self.bounds.clone()).weakened(self.weakening, self.property())
     }
 
     /// Returns this entry's world with all rules enabled, and without the faults that only the bug needs.
     pub fn with_rule(&self) -> Setup {
         let liveness = Some(self.property()).filter(|property| property.is_liveness()).into_iter().collect();
-        Setup { liveness, ..Setup::new(Bounds { max_faults: 0, ..self.bounds() }) }
+        Setup { liveness, ..Setup::new(Bounds { max_faults: 0, ..self.bounds.clone() }) }
     }
 }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use crate::failure::Failure;
 use crate::gallery::{self, UNREACHABLE};
-use crate::trace::Trace;
+use crate::trace::{Trace, columns};
 
 const HEAD: &str = "\
 # Counterexamples
@@ -93,7 +93,7 @@ fn row(trace: &Trace) -> String {
     let fact = |key| trace.fact(key).unwrap_or_default();
     let part = |key, at| fact(key).split(" · ").nth(at).unwrap_or_default();
     let name = rule(trace).unwrap_or_default();
-    let violates = fact("violates").split("  ").next().unwrap_or_default();
+    let violates = columns(fact("violates")).0;
     let seen: Vec<_> =
         trace.facts.iter().filter(|(key, _)| key == "seen in").map(|(_, value)| link(value)).collect();
     let steps = part("found", 0);
@@ -103,7 +103,7 @@ fn row(trace: &Trace) -> String {
     format!(
         "| [{name}]({name}.trace) | {violates} | {steps} | {states} | {} | {whole} | {} | {} | {} | {} |\n",
         part("found", 2),
-        fact("way"),
+        columns(fact("way")).0,
         fact("bug"),
         seen.join(", "),
         fact("published"),

@@ -30,6 +30,14 @@ pub struct Trace {
     pub why: String,
 }
 
+/// The lines of a trace above the first blank line.
+#[derive(Debug)]
+pub(crate) struct Header<'a> {
+    pub title: &'a str,
+    /// Lines below the title as key and value, in order.
+    pub facts: Vec<(&'a str, &'a str)>,
+}
+
 /// One step of a trace.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Recorded {
@@ -52,9 +60,68 @@ pub struct TraceError {
 }
 
 impl TraceError {
-    fn new(line: usize, reason: impl Into<String>) -> TraceError {
+    pub(crate) fn new(line: usize, reason: impl Into<String>) -> TraceError {
         TraceError { line, reason: reason.into() }
     }
+}
+
+impl<'a> Header<'a> {
+    /// Parses `text` up to its first blank line, or up to its end.
+    pub fn parse(text: &'a str) -> Result<Header<'a>, TraceError> {
+        let mut lines = text.lines().take_while(|line| !line.is_empty());
+        let title = lines.next().and_then(|line| line.strip_prefix("# "));
+        let title = title.ok_or_else(|| TraceError::new(1, "a trace starts with `# ` and a title"))?;
+        let facts = lines.enumerate().map(|(at, text)| parse_fact(Header::line(at), text));
+        let facts = facts.collect::<Result<Vec<_>, _>>()?;
+        let reason = match facts.first() {
+            Some(("format", format)) if *format == FORMAT.to_string() => return Ok(Header { title, facts }),
+            Some(("format", format)) => format!(
+                "format {format} belongs to another version of this program; this one reads format {FORMAT}"
+            ),
+            _ => format!("the second line must be `format    {FORMAT}`"),
+        };
+        Err(TraceError::new(if facts.is_empty() { 1 } else { 2 }, reason))
+    }
+
+    /// Returns the line number of the fact at this position.
+    pub fn line(at: usize) -> usize {
+        at + 2
+    }
+
+    /// Returns the value of the first fact with this key.
+    pub fn fact(&self, key: &str) -> Option<&'a str> {
+        self.facts.iter().find(|(known, _)| *known == key).map(|(_, value)| *value)
+    }
+
+    /// Returns the value of a fact that must exist.
+    pub fn required(&self, key: &str) -> Result<&'a str, TraceError> {
+        self.fact(key).ok_or_else(|| TraceError::new(1, format!("the fact `{key}` is missing")))
+    }
+
+    /// Returns an error at the line of the fact `key`.
+    pub fn error(&self, key: &str, reason: impl Into<String>) -> TraceError {
+        let at = self.facts.iter().position(|(known, _)| *known == key);
+        TraceError::new(at.map_or(1, Header::line), reason)
+    }
+
+    /// Looks up the violated property.
+    pub fn property(&self) -> Result<&'static Property, TraceError> {
+        let (name, _) = columns(self.required("violates")?);
+        Property::named(name).ok_or_else(|| {
+            let names = Property::all().map(|property| property.name);
+            self.error("violates", nearest::unknown("property", name, names))
+        })
+    }
+
+    /// Parses the bounds.
+    pub fn bounds(&self) -> Result<Bounds, TraceError> {
+        self.required("bounds")?.parse().map_err(|error| self.error("bounds", format!("{error}")))
+    }
+}
+
+/// Splits the value of a fact at its first double space. The second part is empty if there is none.
+pub(crate) fn columns(value: &str) -> (&str, &str) {
+    value.split_once("  ").unwrap_or((value, ""))
 }
 
 impl Trace {
@@ -69,14 +136,11 @@ impl Trace {
     ///
     /// Fails at the first invalid line.
     pub fn parse(text: &str) -> Result<Trace, TraceError> {
-        let mut lines = text.lines().enumerate().map(|(at, line)| (at + 1, line));
-        let title = match lines.next() {
-            Some((_, line)) if line.starts_with("# ") => line[2..].to_string(),
-            _ => return Err(TraceError::new(1, "a trace starts with `# ` and a title")),
-        };
-        let facts = parse_facts(&mut lines)?;
-        let mut trace = Trace { title, facts, steps: Vec::new(), why: String::new() };
-        let mut last = 0;
+        let Header { title, facts } = Header::parse(text)?;
+        let mut last = 1 + facts.len();
+        let mut lines = (1..).zip(text.lines()).skip(last + 1);
+        let facts = facts.into_iter().map(|(key, value)| (key.to_string(), value.to_string())).collect();
+        let mut trace = Trace { title: title.to_string(), facts, steps: Vec::new(), why: String::new() };
         while let Some((line, text)) = lines.next() {
             last = line;
             if let Some(label) = text.strip_prefix("> ") {
@@ -105,7 +169,7 @@ impl Trace {
                 ));
             }
         }
-        Err(TraceError::new(last.max(1), "the trace is incomplete: it has no `end` line"))
+        Err(TraceError::new(last, "the trace is incomplete: it has no `end` line"))
     }
 
     fn check_end(self, line: usize, end: &str) -> Result<Trace, TraceError> {
@@ -124,24 +188,16 @@ impl Trace {
     ///
     /// Fails if a fact is missing or invalid.
     pub fn setup(&self) -> Result<Setup, TraceError> {
-        let fact = |key: &str| {
-            self.fact(key).ok_or_else(|| TraceError::new(1, format!("the fact `{key}` is missing")))
-        };
-        let at = |key: &str| 2 + self.facts.iter().position(|(known, _)| known == key).unwrap_or(0);
-        let name = fact("rule")?.split_whitespace().next().unwrap_or_default();
-        let violates = fact("violates")?.split("  ").next().unwrap_or_default();
-        let property = Property::named(violates).ok_or_else(|| {
-            let names = Property::all().map(|property| property.name);
-            TraceError::new(at("violates"), nearest::unknown("property", violates, names))
-        })?;
-        let bounds: Bounds =
-            fact("bounds")?.parse().map_err(|e| TraceError::new(at("bounds"), format!("{e}")))?;
+        let facts = self.facts.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect();
+        let header = Header { title: &self.title, facts };
+        let name = header.required("rule")?.split_whitespace().next().unwrap_or_default();
+        let (property, bounds) = (header.property()?, header.bounds()?);
         if name == NO_RULE {
             return Ok(Setup { focus: Some(property), ..Setup::new(bounds) });
         }
         let counterexample = gallery::named(name).ok_or_else(|| {
             let names = gallery::all().map(|counterexample| counterexample.name).collect::<Vec<_>>();
-            TraceError::new(at("rule"), nearest::unknown("rule", name, names.iter().copied()))
+            header.error("rule", nearest::unknown("rule", name, names.iter().copied()))
         })?;
         Ok(Setup::new(bounds).weakened(counterexample.weakening, property))
     }
@@ -176,7 +232,7 @@ impl Trace {
         }
     }
 
-    /// Creates the trace for an entry of the gallery.
+    /// Creates the trace for an entry of the gallery: its header, with the results of new searches.
     pub fn of_counterexample(
         counterexample: &Counterexample,
         violation: &Violation,
@@ -186,22 +242,14 @@ impl Trace {
         let shortest = if violation.shortest { ", shortest" } else { "" };
         let first = first_violated(counterexample, &violation.story)
             .map_or(String::new(), |(name, step)| format!("  (violated first: {name}, step {step})"));
-        let mut facts = vec![
-            ("format", FORMAT.to_string()),
-            (
-                "rule",
-                format!("{}  {}: {}", counterexample.name, counterexample.section, counterexample.statement),
-            ),
-            ("bug", counterexample.bug.to_string()),
-            ("way", counterexample.weakening.to_string()),
-            ("violates", format!("{}{first}", counterexample.property)),
-        ];
-        facts
-            .extend(counterexample.seen_in.iter().map(|(name, link)| ("seen in", format!("{name}  {link}"))));
-        if !counterexample.published.is_empty() {
-            facts.push(("published", counterexample.published.to_string()));
-        }
-        facts.push(("bounds", counterexample.bounds.to_string()));
+        let Counterexample { name, section, statement, property, header, .. } = counterexample;
+        let updated = |&(key, value): &(&'static str, &str)| match key {
+            "rule" => Some((key, format!("{name}  {section}: {statement}"))),
+            "violates" => Some((key, format!("{property}{first}"))),
+            "found" | "rule on" => None,
+            _ => Some((key, value.to_string())),
+        };
+        let mut facts: Vec<_> = header.facts.iter().filter_map(updated).collect();
         facts.push(("found", format!("{steps} steps{shortest} · {}", figures(finding.without_rule))));
         let violated = finding.with_rule.violation.as_ref().map(|violation| violation.property.name);
         let ended = finding.with_rule.limit.map_or("exhausted, no violation", |limit| limit.description());
@@ -323,36 +371,19 @@ pub fn first_violated(counterexample: &Counterexample, story: &Story) -> Option<
     None
 }
 
-fn parse_facts<'a>(
-    lines: &mut impl Iterator<Item = (usize, &'a str)>,
-) -> Result<Vec<(String, String)>, TraceError> {
-    let mut facts = Vec::new();
-    for (line, text) in lines {
-        if text.is_empty() {
-            return match facts.first() {
-                Some((key, format)) if key == "format" && *format == FORMAT.to_string() => Ok(facts),
-                Some((key, format)) if key == "format" => Err(TraceError::new(
-                    2,
-                    format!(
-                        "format {format} belongs to another version of this program; this one reads format {FORMAT}"
-                    ),
-                )),
-                _ => Err(TraceError::new(2, format!("the second line must be `format    {FORMAT}`"))),
-            };
-        }
-        let (key, value) = text
-            .split_at_checked(KEY_WIDTH)
-            // Columns are counted in bytes here, but in characters when printed. For ASCII keys, both are equal.
-            .filter(|(key, _)| key.is_ascii() && !key.trim().is_empty() && key.ends_with(' '))
-            .ok_or_else(|| {
-                TraceError::new(
-                    line,
-                    format!("`{text}` is not a fact: expected a key, and its value from column 11 on"),
-                )
-            })?;
-        facts.push((key.trim().to_string(), value.to_string()));
-    }
-    Err(TraceError::new(1 + facts.len(), "the trace is incomplete: it has no steps"))
+/// Splits a line of the header into key and value.
+fn parse_fact(line: usize, text: &str) -> Result<(&str, &str), TraceError> {
+    let (key, value) = text
+        .split_at_checked(KEY_WIDTH)
+        // Columns are counted in bytes here, but in characters when printed. For ASCII keys, both are equal.
+        .filter(|(key, _)| key.is_ascii() && !key.trim().is_empty() && key.ends_with(' '))
+        .ok_or_else(|| {
+            TraceError::new(
+                line,
+                format!("`{text}` is not a fact: expected a key, and its value from column 11 on"),
+            )
+        })?;
+    Ok((key.trim(), value))
 }
 
 /// Name that stands for "no rule is disabled".

@@ -1,13 +1,13 @@
-//! The gallery: every entry has a trace that still replays, and the index matches the traces.
+//! The gallery: every header is a valid entry, every trace still replays, and the index matches the traces.
 
 use std::fs;
 use std::path::PathBuf;
 
-use raftlab_check::gallery::{self, UNREACHABLE};
+use raftlab_check::gallery::{self, Counterexample, UNREACHABLE};
 use raftlab_check::index;
 use raftlab_check::trace::{Trace, first_violated};
 use raftlab_core::Rule;
-use raftlab_model::{Property, Weakening};
+use raftlab_model::{HostBug, Property, Weakening};
 
 fn directory() -> PathBuf {
     crate::repository().join("counterexamples")
@@ -51,31 +51,60 @@ fn a_fact_with_a_non_ascii_key_is_rejected() {
 }
 
 #[test]
-fn every_entry_matches_its_trace() {
-    let traces = traces();
-    for counterexample in gallery::all() {
-        let found = traces.iter().find(|(name, _)| name == counterexample.name);
-        let (_, trace) = found
-            .unwrap_or_else(|| panic!("{}.trace is missing: check weaken {0} --write", counterexample.name));
-        assert_eq!(trace.title, counterexample.title);
-        assert_eq!(trace.fact("bounds"), Some(counterexample.bounds), "{}", counterexample.name);
-        assert_eq!(trace.fact("bug"), Some(counterexample.bug), "{}", counterexample.name);
-        let violates = trace.fact("violates").and_then(|fact| fact.split("  ").next());
-        assert_eq!(violates, Some(counterexample.property), "{}", counterexample.name);
-        assert!(
-            trace.fact("found").is_some_and(|found| found.contains("shortest")),
-            "{}",
-            counterexample.name
-        );
-        let with_rule = trace.fact("rule on");
-        assert!(
-            with_rule.is_some_and(|with_rule| with_rule.starts_with("exhausted, no violation")),
-            "{}: {with_rule:?}",
-            counterexample.name
-        );
+fn every_header_is_what_weaken_writes() {
+    for (name, trace) in traces() {
+        let Counterexample { section, statement, bounds, .. } = gallery::named(&name).expect("an entry");
+        let fact = |key| trace.fact(key).unwrap_or_default();
+        let hint = format!("check weaken {name} --write");
+        assert_eq!(fact("rule"), format!("{name}  {section}: {statement}"), "{hint}");
+        assert_eq!(fact("bounds"), bounds.to_string(), "{name}");
+        assert!(fact("found").contains("shortest"), "{hint}");
+        assert!(fact("rule on").starts_with("exhausted, no violation"), "{hint}");
+        assert!(!trace.title.is_empty() && !statement.is_empty(), "{name}");
     }
-    assert_eq!(traces.len(), gallery::all().count(), "there are traces without a gallery entry");
-    assert!(traces.len() >= 25);
+}
+
+/// A new entry, before `check weaken --write` has added its steps.
+const HEADER: &str = "\
+# A server votes twice.
+format    1
+rule      new-entry  §5.2: A vote is stored.
+bug       new-bug
+order     durability 3
+way       host  VoteNotPersisted
+violates  Election Safety
+seen in   example#1  https://example.org/1
+bounds    3 servers · crashes <= 1
+";
+
+#[test]
+fn a_header_without_steps_is_an_entry() {
+    let entry = Counterexample::parse("new-entry", HEADER).expect("a valid header");
+    assert_eq!(entry.weakening, Weakening::HostBug(HostBug::VoteNotPersisted));
+    assert_eq!((entry.section, entry.statement), ("§5.2", "A vote is stored."));
+    assert_eq!((entry.property, entry.bounds.max_crashes), ("Election Safety", 1));
+}
+
+#[test]
+fn a_malformed_header_is_rejected_at_its_line() {
+    let mistakes = [
+        ("bug       new-bug\n", "", 1),
+        ("new-entry", "other-entry", 3),
+        ("§5.2: ", "", 3),
+        ("bug       ", "bugs      ", 4),
+        ("order     ", "bug       ", 5),
+        ("durability", "disks", 5),
+        ("durability 3", "durability", 5),
+        ("VoteNotPersisted", "VoteLost", 6),
+        ("host  VoteNotPersisted", "rule", 6),
+        ("Election Safety", "Safety", 7),
+        ("  https", " https", 8),
+        ("crashes", "crash", 9),
+    ];
+    for (right, wrong, line) in mistakes {
+        let error = Counterexample::parse("new-entry", HEADER.replace(right, wrong).leak()).unwrap_err();
+        assert_eq!(error.line, line, "{error}");
+    }
 }
 
 /// Another property may be violated before the one that the entry names.
@@ -106,7 +135,7 @@ fn the_index_matches_the_traces() {
 }
 
 #[test]
-fn entries_are_complete_and_names_are_unique() {
+fn names_are_unique() {
     let mut names: Vec<_> =
         gallery::all().flat_map(|counterexample| [counterexample.name, counterexample.bug]).collect();
     names.extend(UNREACHABLE.iter().map(|row| row.bug));
@@ -114,16 +143,12 @@ fn entries_are_complete_and_names_are_unique() {
     names.sort_unstable();
     names.dedup();
     assert_eq!(names.len(), count);
-    for counterexample in gallery::all() {
-        assert_eq!(counterexample.bounds().to_string(), counterexample.bounds);
-        assert!(
-            !counterexample.title.is_empty()
-                && !counterexample.seen_in.is_empty()
-                && !counterexample.statement.is_empty(),
-            "{}",
-            counterexample.name
-        );
-        let _ = counterexample.property();
+}
+
+#[test]
+fn every_host_bug_has_an_entry() {
+    for bug in HostBug::ALL {
+        assert!(gallery::all().any(|entry| entry.weakening == Weakening::HostBug(bug)), "{bug:?}");
     }
 }
 

@@ -67,9 +67,9 @@ fn a_running_cluster_breaks_without_a_rule() {
 
 #[test]
 fn a_running_cluster_breaks_without_a_rule_for_client_sessions() {
-    for rule in gallery::all().filter(|rule| rule.bounds().max_resends > 0) {
+    for rule in gallery::all().filter(|rule| rule.bounds.max_resends > 0) {
         // With snapshots, a search of three servers reaches the web lab's memory limit.
-        let servers = if rule.bounds().max_compactions > 0 { 1 } else { 3 };
+        let servers = if rule.bounds.max_compactions > 0 { 1 } else { 3 };
         let text = from(&format!("up {servers}\nput x 1 as w1\nwait 1s\n"), rule.name).expect(rule.name).text;
         assert!(text.starts_with(&format!("“{}” is violated after", rule.property)), "{}: {text}", rule.name);
         assert!(!text.ends_with(" 0 steps"), "{}: the cluster was correct until the search began", rule.name);

@@ -129,7 +129,7 @@ fn setup(
     args: &RandomArgs,
 ) -> Result<Setup, Failure> {
     let scope = check.walked();
-    let base = without.map_or_else(|| scope.bounds(), Counterexample::bounds);
+    let base = without.map_or_else(|| scope.bounds(), |counterexample| counterexample.bounds.clone());
     let way = without.map(|counterexample| counterexample.weakening);
     let witnesses = if without.is_none() { scope.witnesses() } else { Vec::new() };
     let walked = Setup::new(args.bounds.over(&base)?);

@@ -1,4 +1,4 @@
-//! Known bugs that are not in the gallery, with the reason for each.
+//! Known bugs that are not in the gallery, with the reason for each. They have no trace whose header could describe them.
 
 /// A known bug that this model cannot show.
 #[derive(Debug)]

@@ -28,9 +28,6 @@ const LASTS_MAX: Duration = Duration::from_secs(30);
 /// Maximum size of the tables of a search. Figure 8 needs more than 64 MiB.
 pub(super) const BYTES_MAX: u64 = 256 << 20;
 
-/// Name and text of each trace in the gallery. Some of them take minutes to find again.
-const TRACES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/traces.rs"));
-
 /// Result of a search.
 #[derive(Debug, Serialize)]
 pub struct SearchResult {
@@ -88,9 +85,8 @@ pub fn explorer(scenario: &str, rule: &str, listens: impl FnOnce(u16)) -> Result
 /// If there is none with this name.
 pub fn counterexample(name: &str) -> Result<SearchResult, Refused> {
     let counterexample = named(name)?;
-    let text = TRACES.iter().find(|(name, _)| *name == counterexample.name).map_or("", |(_, text)| text);
     let invalid = |error| Failure::internal(format!("{name}.trace: {error}"));
-    let trace = Trace::parse(text).map_err(invalid)?;
+    let trace = Trace::parse(counterexample.trace).map_err(invalid)?;
     Ok(found(counterexample, counterexample.setup(), &trace.replay().map_err(invalid)?, &trace.why))
 }
 

@@ -1,4 +1,4 @@
-//! Embeds the traces in `counterexamples/`, so that the web lab can show them in any directory.
+//! Embeds the traces in `counterexamples/`, whose headers are the gallery, so that the programs need no checkout.
 
 use std::error::Error;
 use std::path::Path;

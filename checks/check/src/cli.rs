@@ -337,13 +337,7 @@ pub struct FormatArgs {
     /// Write a Mermaid sequence diagram
     #[arg(long)]
     pub mermaid: bool,
-    /// Write a ShiViz log with vector clocks
-    #[arg(long)]
-    pub shiviz: bool,
-    /// Write a trace in Apalache's Informal Trace Format
-    #[arg(long)]
-    pub itf: bool,
-    /// Write the steps as JSON
+    /// Write the events that the web page plays, as JSON
     #[arg(long)]
     pub json: bool,
 }

@@ -9,7 +9,7 @@
 //! | [`gallery`] | the rules of Raft that can be disabled, and what breaks without each of them |
 //! | [`search`], [`walk`], [`mod@shrink`] | exhaustive search, random walks, and how to shorten what they find |
 //! | [`story`], [`trace`] | one execution, step by step, and the file that records it |
-//! | [`render`] | an execution as text, as a picture, or for other tools |
+//! | [`render`] | an execution as text, as a picture, or as JSON |
 //! | [`stream`], [`viewer`] | events of any run, and the web page that plays them |
 //! | [`report`], [`verdict`] | results, for people and for programs |
 //! | [`cli`], [`commands`] | the command line, and one file for each command |

@@ -501,9 +501,7 @@ fn replay_supports_all_formats() {
         ("--svg", "<svg"),
         ("--html", "<!doctype html>"),
         ("--mermaid", "sequenceDiagram"),
-        ("--itf", "{"),
-        ("--json", "{"),
-        ("--shiviz", "(?<"),
+        ("--json", "raftlab-events/1"),
     ] {
         let output = check("formats", &["replay", TRACE, flag]);
         let text = stdout(&output).to_lowercase();

@@ -4,15 +4,13 @@ mod events;
 mod pictures;
 mod stories;
 
-use std::collections::BTreeMap;
-
 use raftlab_check::gallery;
-use raftlab_check::render::{Format, Options, mermaid, render, shiviz, text};
-use raftlab_check::story::{Story, server};
+use raftlab_check::render::{Format, Options, mermaid, render, text};
+use raftlab_check::story::Story;
 use raftlab_core::NodeId;
 use raftlab_model::Event;
 use serde_json::Value;
-use stories::{WIDE, execute, long, short, walk};
+use stories::{execute, long, short};
 
 /// Text with characters that every format must escape.
 const NASTY: &str = "a <b> & \"c\" </script> 'd'; #e";
@@ -47,8 +45,8 @@ fn formats_have_names() {
     for format in Format::ALL {
         assert_eq!(format.name().parse(), Ok(format));
     }
-    let error = "shivis".parse::<Format>().unwrap_err();
-    assert_eq!(error.to_string(), "`shivis` is not a format; did you mean `shiviz`?");
+    let error = "mermade".parse::<Format>().unwrap_err();
+    assert_eq!(error.to_string(), "`mermade` is not a format; did you mean `mermaid`?");
 }
 
 #[test]
@@ -130,109 +128,20 @@ fn mermaid_shows_lost_messages() {
     assert!(drawn.contains("  n1-xn2: 2 · lost @1 RequestVote last=0@0\n"), "{drawn}");
 }
 
-type Clock = BTreeMap<String, u64>;
-
-fn events(log: &str) -> Vec<(String, Clock, String)> {
-    let (head, body) = log.split_once("\n\n").expect("an empty line follows the parser");
-    assert_eq!(head, shiviz::PARSER);
-    let lines: Vec<_> = body.lines().collect();
-    let event = |lines: &[&str]| {
-        let (host, clock) = lines[0].split_once(' ').expect("host and clock");
-        let clock = serde_json::from_str(clock).expect("a clock is JSON");
-        (host.to_string(), clock, lines[1].to_string())
-    };
-    lines.chunks(2).map(event).collect()
-}
-
 #[test]
-fn shiviz_clocks_follow_the_messages() {
-    for story in [short(), long(), walk(WIDE, 300, 11)] {
-        let events = events(&shiviz::draw(&story, &nasty()));
-        assert_eq!(events.len(), story.steps.len());
-        let mut last: BTreeMap<String, Clock> = BTreeMap::new();
-        for (host, clock, _) in &events {
-            let before = last.insert(host.clone(), clock.clone()).unwrap_or_default();
-            assert_eq!(
-                clock[host],
-                before.get(host).unwrap_or(&0) + 1,
-                "a server's own count must increase by one"
-            );
-            assert!(before.iter().all(|(id, count)| clock[id] >= *count), "a count decreased");
-        }
-        for (at, from, to, message) in deliveries(&story) {
-            let sent = &events[sending(&story, at, from, to, &message)].1;
-            assert!(sent.iter().all(|(id, count)| events[at].1[id] >= *count), "step {}", at + 1);
-        }
-        for (at, (_, _, event)) in events.iter().enumerate() {
-            assert_eq!(*event, story.steps[at].label);
-        }
-    }
-}
-
-#[test]
-fn shiviz_ignores_hidden_servers() {
-    let options = Options { hide: vec![NodeId(2)], ..Options::default() };
-    let events = events(&shiviz::draw(&long(), &options));
-    assert!(events.iter().all(|(host, clock, _)| host != "n2" && !clock.contains_key("n2")));
-    let (_, clock, _) = &events[events.len() - 1];
-    assert!(clock["n1"] > 0 && clock["n3"] > 0, "messages through n2 still count: {clock:?}");
-}
-
-#[test]
-fn itf_has_a_state_for_each_step() {
+fn json_is_the_stream_of_the_viewer() {
     let story = long();
-    let document = json(&render(&story, &nasty(), Format::Itf));
-    assert_eq!(document["#meta"]["format"], "ITF");
-    let vars = document["vars"].as_array().expect("vars are a list");
-    let states = document["states"].as_array().expect("states are a list");
-    assert_eq!(states.len(), story.steps.len() + 1);
-    for (at, state) in states.iter().enumerate() {
-        assert_eq!(state["#meta"]["index"], at);
-        let named = |var: &Value| state.get(var.as_str().expect("a name")).is_some();
-        assert!(vars.iter().all(named), "every variable has a value");
-        let world = story.before(at);
-        for pair in state["term"]["#map"].as_array().expect("term is a map") {
-            let id = world.servers().into_iter().find(|s| pair[0] == s.raft.id().to_string());
-            assert_eq!(pair[1]["#bigint"], id.expect("a server").raft.term().0.to_string());
-        }
-        assert_eq!(state["messages"]["#set"].as_array().map(Vec::len), Some(world.messages().len()));
-    }
-    let last = &states[states.len() - 1];
-    assert_eq!(last["votedFor"]["#map"][0], serde_json::json!(["n1", "n2"]));
-    let first = serde_json::json!({"term": {"#bigint": "2"}, "value": "no-op"});
-    assert_eq!(last["log"]["#map"][1][1][0], first);
+    let stream = raftlab_check::render::events::stream(&story, &nasty());
+    assert_eq!(stream.events.len(), story.steps.len());
+    let expected = serde_json::to_value(stream).expect("a stream is JSON");
+    assert_eq!(json(&render(&story, &nasty(), Format::Json)), expected);
 }
 
 #[test]
-fn json_contains_the_whole_execution() {
-    let story = long();
-    let document = json(&render(&story, &nasty(), Format::Json));
-    assert_eq!((&document["schema"], &document["title"]), (&"raftlab-story/1".into(), &NASTY.into()));
-    assert_eq!(document["why"], NASTY);
-    let steps = document["steps"].as_array().expect("steps are a list");
-    assert_eq!(steps.len(), story.steps.len());
-    for (at, step) in steps.iter().enumerate() {
-        assert_eq!(step["label"], story.steps[at].label);
-        let mut lines: Vec<_> = step["output"].as_array().expect("a list").clone();
-        let because = |why: &Value| Value::from(format!("because {}", why.as_str().expect("a sentence")));
-        lines.extend(step["why"].as_array().expect("a list").iter().map(because));
-        assert_eq!(lines, story.record(at).into_iter().map(Value::from).collect::<Vec<_>>());
-        for id in [1, 2, 3].map(NodeId) {
-            let (printed, server) = (&step["after"][id.to_string()], server(&story.steps[at].after, id));
-            assert_eq!(printed["term"], server.raft.term().0);
-            assert_eq!(printed["commit"], server.raft.commit().0);
-            assert_eq!(printed["disk"]["log"], server.disk.log.to_string());
-            assert_eq!(printed["log"].as_array().map(Vec::len), Some(server.raft.log().entries().len()));
-        }
-    }
-    assert_eq!(steps[8]["crashed"], true);
-}
-
-#[test]
-fn a_violation_is_described_in_every_format_that_supports_it() {
+fn a_violation_is_described_in_every_format() {
     let (story, why) = stories::broken("persist-vote", 1);
     let options = Options { why: why.clone(), ..Options::default() };
-    for format in [Format::Text, Format::Svg, Format::Html, Format::Mermaid, Format::Itf, Format::Json] {
+    for format in Format::ALL {
         assert!(render(&story, &options, format).contains(&why), "{format}");
     }
 }
@@ -264,12 +173,12 @@ fn options_hide_the_same_in_every_format() {
     for format in Format::ALL {
         let drawn = render(&long(), &options, format);
         // Steps of other servers can still mention n3, but its own steps and its lane are hidden.
-        assert!(!drawn.contains("timeout n3") || format == Format::Itf, "{format} shows a hidden lane");
+        assert!(!drawn.contains("timeout n3"), "{format} shows a hidden lane");
         assert!(!drawn.contains("leader @2"), "{format} shows steps after the last one");
     }
     let only = Options { only: vec!["RequestVote".into()], ..Options::default() };
     let drawn = render(&long(), &only, Format::Mermaid);
     assert_eq!(drawn.matches("->>").count(), drawn.matches("RequestVote last").count());
-    let steps = json(&render(&long(), &only, Format::Json))["steps"].as_array().map(Vec::len);
+    let steps = json(&render(&long(), &only, Format::Json))["events"].as_array().map(Vec::len);
     assert_eq!(steps, Some(21), "other deliveries stay if they changed a server");
 }

@@ -205,8 +205,6 @@ impl FormatArgs {
             (self.svg, Format::Svg),
             (self.html, Format::Html),
             (self.mermaid, Format::Mermaid),
-            (self.shiviz, Format::Shiviz),
-            (self.itf, Format::Itf),
             (self.json, Format::Json),
         ];
         flags.into_iter().find_map(|(given, format)| given.then_some(format))

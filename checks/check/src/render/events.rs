@@ -37,6 +37,11 @@ pub fn draw_within(story: &Story, options: &Options, bytes_max: usize) -> String
     }
 }
 
+/// Returns the stream of events as a JSON document with line breaks. Unlike a page, it leaves out no step.
+pub(super) fn json(story: &Story, options: &Options) -> String {
+    serde_json::to_string_pretty(&stream(story, options)).expect("plain data is JSON") + "\n"
+}
+
 /// Returns the execution as a stream of events.
 pub fn stream(story: &Story, options: &Options) -> Stream {
     stream_of(&View::new(story, options))

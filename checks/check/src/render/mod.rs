@@ -1,4 +1,4 @@
-//! Executions as text, as pictures, and in the formats of other tools.
+//! Executions as text, as pictures, and as JSON.
 //!
 //! Every format is a pure function of a [`Story`] and [`Options`], so that two runs give the same bytes. `view.rs`
 //! selects what is shown, in the same way for all formats.
@@ -6,20 +6,15 @@
 //! | file | subject |
 //! |---|---|
 //! | `view.rs` | selects the steps, lanes and messages that are shown, and finds out where each message was sent |
-//! | `state.rs` | a server as data, for formats that programs read |
 //! | `text.rs` | text with one line per event and one column per server |
 //! | `svg.rs`, `layout.rs`, `ink.rs` | the picture: its content, positions, and SVG elements |
-//! | `events.rs` | a stream of events, and the web page that plays it |
-//! | `mermaid.rs`, `shiviz.rs`, `itf.rs`, `json.rs` | for other tools |
+//! | `events.rs` | a stream of events, as JSON and as the web page that plays it |
+//! | `mermaid.rs` | a sequence diagram for Markdown |
 
 pub mod events;
 pub(crate) mod ink;
-pub mod itf;
-pub mod json;
 mod layout;
 pub mod mermaid;
-pub mod shiviz;
-mod state;
 pub mod svg;
 pub mod text;
 mod view;
@@ -91,18 +86,13 @@ pub enum Format {
     Html,
     /// A Mermaid sequence diagram, for Markdown.
     Mermaid,
-    /// A ShiViz log with vector clocks.
-    Shiviz,
-    /// The Informal Trace Format of Apalache.
-    Itf,
-    /// Plain JSON.
+    /// The viewer's stream of events, as JSON.
     Json,
 }
 
 impl Format {
     /// All formats.
-    pub const ALL: [Format; 7] =
-        [Format::Text, Format::Svg, Format::Html, Format::Mermaid, Format::Shiviz, Format::Itf, Format::Json];
+    pub const ALL: [Format; 5] = [Format::Text, Format::Svg, Format::Html, Format::Mermaid, Format::Json];
 
     /// Returns the name on the command line.
     pub fn name(self) -> &'static str {
@@ -111,8 +101,6 @@ impl Format {
             Format::Svg => "svg",
             Format::Html => "html",
             Format::Mermaid => "mermaid",
-            Format::Shiviz => "shiviz",
-            Format::Itf => "itf",
             Format::Json => "json",
         }
     }
@@ -147,8 +135,6 @@ pub fn render(story: &Story, options: &Options, format: Format) -> String {
         Format::Svg => svg::draw(story, options),
         Format::Html => events::draw(story, options),
         Format::Mermaid => mermaid::draw(story, options),
-        Format::Shiviz => shiviz::draw(story, options),
-        Format::Itf => itf::draw(story, options),
-        Format::Json => json::draw(story, options),
+        Format::Json => events::json(story, options),
     }
 }

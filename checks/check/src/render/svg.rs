@@ -16,7 +16,6 @@ use super::ink::{Anchor, Ink, Paint, Type, px, width};
 use super::layout::{
     BESIDE, LABEL, LEADING, Lane, Layout, MARGIN, Note, Row, SLOT, SLOT_PITCH, SLOTS_MAX, stub_depth,
 };
-use super::state::value;
 use super::view::{Flight, View, clip, crashed};
 use crate::story::{Story, server};
 
@@ -247,7 +246,7 @@ fn log(ink: &mut Ink, (x, y): (i32, i32), ends_at_x: bool, server: &Server) {
             title += ", committed";
         }
         ink.titled_rect((left, y), SLOT, &slot_paint(entry.id.term.0, committed, durable), &title);
-        let text = clip(&format!("{} {}", entry.id.index, value(&entry.payload)), 7);
+        let text = clip(&format!("{} {}", entry.id.index, entry.payload), 7);
         ink.text((left + SLOT.0 / 2, y + 13), Anchor::Middle, Type::SLOT, &text);
         left += SLOT_PITCH;
     }

@@ -114,8 +114,6 @@ pub enum Command {
     Replay(ReplayArgs),
     /// Browse the states of a check in stateright's web Explorer
     Explore(ExploreArgs),
-    /// Compare the speed of the search engines
-    Bench(BenchArgs),
     /// Print a shell completion script
     Completions {
         /// Shell to print completions for
@@ -359,20 +357,6 @@ pub struct ExploreArgs {
     /// Bounds.
     #[command(flatten)]
     pub bounds: BoundsArgs,
-}
-
-/// Arguments of `check bench`.
-#[derive(Clone, Debug, Args)]
-pub struct BenchArgs {
-    /// Measure only this model; can be repeated
-    #[arg(long, value_name = "NAME")]
-    pub model: Vec<String>,
-    /// Use small models, which take seconds
-    #[arg(long)]
-    pub quick: bool,
-    /// Number of runs of each engine on each model; the median is reported
-    #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=99))]
-    pub runs: u32,
 }
 
 impl BoundsArgs {

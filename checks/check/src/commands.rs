@@ -1,6 +1,5 @@
 //! The commands of `check`. Each returns the exit code of its verdict.
 
-mod bench;
 pub mod explore;
 mod list;
 mod random;
@@ -41,7 +40,6 @@ pub fn dispatch(cli: Cli) -> Result<u8, Failure> {
         Some(Command::Random(args)) => random::random(&args, &common, &console),
         Some(Command::Replay(args)) => replay::replay(&args, &common, &console),
         Some(Command::Explore(args)) => explore::explore(&args, &console),
-        Some(Command::Bench(args)) => bench::bench(&args, &common, &console),
     }
 }
 

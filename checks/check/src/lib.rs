@@ -13,9 +13,7 @@
 //! | [`stream`], [`viewer`] | events of any run, and the web page that plays them |
 //! | [`report`], [`verdict`] | results, for people and for programs |
 //! | [`cli`], [`commands`] | the command line, and one file for each command |
-//! | [`mod@bench`] | speed of the search engines |
 
-pub mod bench;
 pub mod catalogue;
 pub mod cli;
 pub mod commands;

@@ -8,15 +8,9 @@ pub fn current() -> u64 {
     of_status("VmRSS:")
 }
 
-/// Returns the highest memory usage since the process started, or since the last [`reset_peak`], in bytes.
+/// Returns the highest memory usage since the process started, in bytes.
 pub fn peak() -> u64 {
     of_status("VmHWM:")
-}
-
-/// Resets [`peak`] to the current memory usage.
-pub fn reset_peak() {
-    // If the system refuses, the peak stays too high, never too low.
-    let _ = fs::write("/proc/self/clear_refs", "5");
 }
 
 /// Returns a memory limit for searches, in bytes: three quarters of the machine's free memory. `None` if that is

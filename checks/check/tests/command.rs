@@ -298,19 +298,6 @@ fn verbose_output_has_tables_of_levels_and_actions() {
 }
 
 #[test]
-fn bench_measures_all_engines() {
-    let output = check("bench", &["bench", "--quick", "--runs", "1", "-w", "json"]);
-    assert_eq!(exit(&output), 0, "{}", stderr(&output));
-    let report = json(&output);
-    assert_eq!(report["schema"], "raftlab-bench/1");
-    let rows = report["rows"].as_array().expect("rows");
-    let count = |model: &str| rows.iter().filter(|row| row["model"] == model).count();
-    // The rows are stateright's two engines, and the explorer with one and two threads, with and without fingerprints.
-    assert_eq!(["raft", "raft-crash"].map(count), [10, 10]);
-    assert_eq!(exit(&check("bench", &["bench", "--model", "paxos"])), 2);
-}
-
-#[test]
 fn weaken_finds_the_shortest_counterexample() {
     let output = check("weaken", &["weaken", "vote-not-persisted", "-w", "json"]);
     let rule = &json(&output)["rules"][0];

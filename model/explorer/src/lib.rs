@@ -15,17 +15,39 @@
 //!
 //! ```
 //! use raftlab_explorer::explore;
-//! // A model from the tests of this crate.
-//! use raftlab_protocols::single_copy::single_copy;
-//! use stateright::actor::Network;
+//! use stateright::Expectation;
+//! use stateright::actor::{Actor, ActorModel, Id, Out};
+//! use std::borrow::Cow;
 //!
-//! // Two clients and two servers that do not replicate: a read can miss a write.
-//! let model = single_copy(2, 2, Network::new_unordered_nonduplicating([]));
+//! /// Sends a payment to itself, and counts up to two payments.
+//! struct Account;
+//!
+//! impl Actor for Account {
+//!     type Msg = ();
+//!     type State = u8;
+//!     type Timer = ();
+//!     type Random = ();
+//!     type Storage = ();
+//!
+//!     fn on_start(&self, id: Id, _: &Option<()>, out: &mut Out<Self>) -> u8 {
+//!         out.send(id, ());
+//!         0
+//!     }
+//!
+//!     fn on_msg(&self, _: Id, paid: &mut Cow<u8>, _: Id, (): (), _: &mut Out<Self>) {
+//!         *paid.to_mut() = 2.min(**paid + 1);
+//!     }
+//! }
+//!
+//! // By default, the network duplicates messages.
+//! let model = ActorModel::<Account>::new((), ())
+//!     .actor(Account)
+//!     .property(Expectation::Always, "paid at most once", |_, state| *state.actor_states[0] <= 1);
 //! // With stateright: model.checker().spawn_bfs().join()
 //! let report = explore(&model).keep_going().run()?;
 //!
-//! assert_eq!(report.progress.states, 62);
-//! let violation = report.discovery("linearizable").expect("a stale read");
+//! assert_eq!(report.progress.states, 3);
+//! let violation = report.discovery("paid at most once").expect("a duplicate");
 //! assert!(violation.is_violation);
 //! println!("{:?}", violation.path); // stateright's actions, starting in the initial state
 //! # Ok::<(), raftlab_explorer::Error>(())
@@ -78,13 +100,11 @@
 //! | `visited`, `records`, `interner`, `chunks`, `lanes`, `hash`, `sync` | concurrent data structures |
 //! | `search/outcome`, `path`, `decode`, `typed/state_builder` | from numbers back to states, actions and paths |
 //! | `distributed`, `partition` | one search by several processes |
-//! | [`complete`] | makes stateright count all states, to compare with it |
 
 mod binary;
 mod cache;
 mod candidate;
 mod chunks;
-pub mod complete;
 mod decode;
 #[cfg(feature = "distributed")]
 mod distributed;

@@ -26,15 +26,31 @@ use crate::system::{Action, Msg, Property, Random, Reads, State, Storage, System
 ///
 /// ```
 /// use raftlab_explorer::{Symmetric, explore};
-/// use raftlab_protocols::raft::raft;
-/// use stateright::actor::Network;
+/// # use stateright::actor::{Actor, ActorModel, Id, Out, model_timeout};
+/// # struct Clock;
+/// # impl Actor for Clock {
+/// #     type Msg = ();
+/// #     type State = u8;
+/// #     type Timer = ();
+/// #     type Random = ();
+/// #     type Storage = ();
+/// #     fn on_start(&self, _: Id, _: &Option<()>, out: &mut Out<Self>) -> u8 {
+/// #         out.set_timer((), model_timeout());
+/// #         0
+/// #     }
+/// #     fn on_timeout(&self, _: Id, ticks: &mut std::borrow::Cow<u8>, (): &(), out: &mut Out<Self>) {
+/// #         *ticks.to_mut() += 1;
+/// #         out.set_timer((), model_timeout());
+/// #     }
+/// # }
 ///
-/// let model = raft(3, Network::new_unordered_nonduplicating([]));
+/// // Three actors that count their timeouts.
+/// let model = ActorModel::<Clock>::new((), ()).actors([Clock, Clock, Clock]);
 /// let all = explore(&model).max_depth(5).run()?;
 /// let symmetric = Symmetric::new(&model, 0..3);
 /// let representatives = explore(&symmetric).max_depth(5).run()?;
 /// assert_eq!(representatives.full_states, all.progress.states);
-/// assert!(representatives.progress.states < all.progress.states / 5);
+/// assert!(representatives.progress.states < all.progress.states / 3);
 /// # Ok::<(), raftlab_explorer::Error>(())
 /// ```
 #[derive(Clone, Debug)]

@@ -6,11 +6,15 @@
 // The macro that defines a benchmark group generates undocumented items.
 #![allow(missing_docs)]
 
+#[allow(dead_code)]
+#[path = "../../../../model/explorer/tests/protocols/mod.rs"]
+mod protocols;
+
 use std::time::Duration;
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
+use protocols::{paxos::paxos, raft::raft};
 use raftlab_explorer::{Mode, Symmetric, System, explore};
-use raftlab_protocols::{paxos::paxos, raft::raft};
 use stateright::actor::Network;
 
 fn explored<S: System>(system: &S, mode: Mode, steps: Option<u32>) -> u64 {

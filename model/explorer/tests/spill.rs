@@ -3,10 +3,10 @@
 use std::fs;
 use std::path::PathBuf;
 
+use crate::protocols::paxos;
+use crate::protocols::raft::{Annotated, raft};
+use crate::protocols::single_copy::single_copy;
 use raftlab_explorer::{Error, Explorer, Limit, Mode, Report, Spill, Spilled, System, explore};
-use raftlab_protocols::paxos;
-use raftlab_protocols::raft::{Annotated, raft};
-use raftlab_protocols::single_copy::single_copy;
 use stateright::actor::Network;
 
 /// Returns an empty directory for one test.

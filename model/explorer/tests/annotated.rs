@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use crate::protocols::{paxos, raft};
 use raftlab_explorer::{Mode, Report, System, explore};
-use raftlab_protocols::{paxos, raft};
 use stateright::actor::Network;
 
 fn explored<S: System>(system: &S, depth: u32, symmetry: bool, mode: Mode) -> Report<S> {

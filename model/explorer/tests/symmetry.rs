@@ -8,12 +8,12 @@ use std::fmt::Debug;
 use std::hash::Hash;
 use std::time::Duration;
 
+use crate::protocols::register::History;
+use crate::protocols::{paxos, raft};
 use crate::support::lottery::lottery;
 use raftlab_explorer::{
     Error, Limit, Mode, Msg, Permutation, Property, Reads, Report, State, Symmetric, System, explore,
 };
-use raftlab_protocols::register::History;
-use raftlab_protocols::{paxos, raft};
 use stateright::actor::register::{RegisterActor, RegisterActorState, RegisterMsg};
 use stateright::actor::{
     Actor, ActorModel, ActorModelState, Envelope, Id, LossyNetwork, Network, RandomChoices, Timers,

@@ -13,13 +13,13 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicU16, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use crate::protocols::paxos::paxos;
+use crate::protocols::raft::raft;
+use crate::protocols::single_copy::single_copy;
 use crate::support::random_system::for_each_system;
 use proptest::prelude::TestCaseError;
 use proptest::prop_assert_eq;
 use raftlab_explorer::{Cluster, Error, Explorer, Mode, Permutation, Report, System, explore};
-use raftlab_protocols::paxos::paxos;
-use raftlab_protocols::raft::raft;
-use raftlab_protocols::single_copy::single_copy;
 use stateright::Expectation;
 use stateright::actor::{Actor, ActorModel, Id, Network, Out};
 

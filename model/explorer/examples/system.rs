@@ -1,10 +1,14 @@
 //! Implements [`System`] to describe a model in more detail: what its properties read, how often something may
 //! happen, and which actors are interchangeable. Each of these makes the exploration smaller or faster.
 //!
-//! `cargo run --release -p raftlab-protocols --example system`
+//! `cargo run --release -p raftlab-explorer --example system`
 
+#[allow(dead_code, reason = "the tests use the rest")]
+#[path = "../tests/protocols/mod.rs"]
+mod protocols;
+
+use protocols::raft::{Role, Server, State, raft};
 use raftlab_explorer::{Action, Error, Mode, Property, Reads, Symmetric, System, explore};
-use raftlab_protocols::raft::{Role, Server, State, raft};
 use stateright::Expectation;
 use stateright::actor::{ActorModel, ActorModelAction, Id, Network};
 

@@ -4,15 +4,9 @@
 use std::fmt::Debug;
 use std::hash::Hash;
 
-use raftlab_protocols::abd::abd;
-use raftlab_protocols::lww::lww;
-use raftlab_protocols::paxos::paxos;
-use raftlab_protocols::ping_pong::{self, ping_pong};
-use raftlab_protocols::pinger::pinger;
-use raftlab_protocols::raft::raft;
-use raftlab_protocols::reliable_link::{self, reliable_link};
-use raftlab_protocols::single_copy::single_copy;
-use raftlab_protocols::write_once::write_once;
+use crate::protocols::paxos::paxos;
+use crate::protocols::raft::raft;
+use crate::protocols::single_copy::single_copy;
 use stateright::actor::{Actor, ActorModel, LossyNetwork, Network};
 
 /// Number of distinct states, number of generated states, and depth. The initial state is generated once and has
@@ -61,11 +55,6 @@ pub fn queues<M: Eq + Hash>() -> Network<M> {
     Network::new_ordered([])
 }
 
-/// Returns a configuration whose history does not count messages.
-pub fn rally(max: u32) -> ping_pong::Config {
-    ping_pong::Config { max, counts_messages: false }
-}
-
 /// Describes a whole state space.
 fn whole(count: Count) -> Case {
     Case { within: None, count }
@@ -84,52 +73,15 @@ pub fn registers(visitor: &mut impl Visitor) {
     visitor.visit(whole((1_169, 2_742, 19)), paxos(1, 4, bag()));
     visitor.visit(whole((34_521, 112_970, 25)), paxos(2, 3, queues()));
     visitor.visit(within((966, 1_932, 8)), paxos(2, 3, set()));
-    visitor.visit(whole((544, 875, 25)), abd(2, 2, bag()));
-    visitor.visit(whole((1_449, 3_728, 17)), abd(1, 3, bag()));
-    visitor.visit(within((28_419, 73_483, 14)), abd(2, 3, bag()));
-    visitor.visit(whole((1_166, 2_459, 25)), abd(2, 2, queues()).lossy_network(LossyNetwork::Yes));
     visitor.visit(whole((93, 121, 9)), single_copy(2, 1, bag()));
     visitor.visit(whole((62, 81, 9)), single_copy(2, 2, bag()));
     visitor.visit(whole((2_519, 4_085, 13)), single_copy(3, 2, bag()));
-    visitor.visit(whole((71, 97, 9)), write_once(2, 1, bag()));
-    visitor.visit(whole((36, 49, 9)), write_once(2, 2, bag()));
-    visitor.visit(whole((963, 1_673, 13)), write_once(3, 2, bag()));
-}
-
-/// Visits models with timers, a boundary, storage, and random choices.
-pub fn others(visitor: &mut impl Visitor) {
-    visitor.visit(within((854, 2_327, 6)), pinger(3, bag()));
-    visitor.visit(within((453, 1_307, 9)), pinger(2, set()));
-    let lossy = |max| ping_pong(rally(max), set()).lossy_network(LossyNetwork::Yes);
-    visitor.visit(whole((14, 21, 6)), lossy(1));
-    visitor.visit(whole((4_094, 21_505, 22)), lossy(5));
-    visitor.visit(whole((11, 11, 11)), ping_pong(rally(5), set()));
-    visitor.visit(whole((11, 11, 11)), ping_pong(rally(5), bag()));
-    let counted = ping_pong(ping_pong::Config { max: 3, counts_messages: true }, set());
-    visitor.visit(whole((254, 833, 14)), counted.lossy_network(LossyNetwork::Yes));
-    let link = |values| reliable_link(reliable_link::Config { values, in_flight_max: 3 }, set());
-    visitor.visit(whole((14, 33, 6)), link(1));
-    visitor.visit(whole((356, 1_446, 11)), link(2));
-    visitor.visit(whole((4_412, 19_285, 20)), link(3));
-    visitor.visit(within((30_991, 68_295, 6)), lww(2, bag()));
-    visitor.visit(within((17_364, 37_504, 5)), lww(3, bag()));
 }
 
 /// Visits register models with a crash.
 pub fn crashes_of_registers(visitor: &mut impl Visitor) {
     visitor.visit(within((4_509, 9_980, 11)), paxos(1, 3, bag()).max_crashes(1));
-    visitor.visit(within((874, 1_743, 8)), abd(2, 2, queues()).max_crashes(1));
     visitor.visit(within((2_578, 4_971, 9)), single_copy(2, 2, bag()).max_crashes(1));
-    visitor.visit(within((1_806, 3_493, 9)), write_once(2, 2, bag()).max_crashes(1));
-}
-
-/// Visits the other models with a crash.
-pub fn crashes_of_others(visitor: &mut impl Visitor) {
-    let link = reliable_link::Config { values: 2, in_flight_max: 4 };
-    visitor.visit(within((651, 1_474, 5)), pinger(3, bag()).max_crashes(1));
-    visitor.visit(within((72, 125, 9)), ping_pong(rally(2), set()).max_crashes(1));
-    visitor.visit(within((5_596, 17_045, 9)), reliable_link(link, set()).max_crashes(1));
-    visitor.visit(within((6_373, 12_115, 5)), lww(2, bag()).max_crashes(1));
 }
 
 /// Visits Raft, counted with a complete hash.

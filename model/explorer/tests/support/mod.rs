@@ -1,6 +1,7 @@
 //! Common parts of the tests.
 
 pub mod cases;
+pub mod complete;
 pub mod explored;
 pub mod features;
 pub mod lottery;

@@ -8,7 +8,7 @@ use std::borrow::Cow;
 use stateright::actor::register::RegisterMsg;
 use stateright::actor::{Actor, Id, Network, Out};
 
-use crate::register::{self, RegisterModel, Value, register_model};
+use super::register::{self, RegisterModel, Value, register_model};
 
 /// A server. It has no constants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -20,7 +20,7 @@ use stateright::actor::register::RegisterMsg::{Get, GetOk, Internal, Put, PutOk}
 use stateright::actor::{Actor, Id, Network, Out, majority, model_peers};
 use stateright::{Rewrite, RewritePlan};
 
-use crate::register::{self, RegisterModel, RequestId, Value, register_model};
+use super::register::{self, RegisterModel, RequestId, Value, register_model};
 use raftlab_explorer::{Property, System};
 
 /// Constants of a server.

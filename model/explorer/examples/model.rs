@@ -1,9 +1,13 @@
 //! Explores a plain stateright model. `explore(&model).run()` replaces `model.checker().spawn_bfs().join()`.
 //!
-//! `cargo run --release -p raftlab-protocols --example model`
+//! `cargo run --release -p raftlab-explorer --example model`
 
+#[allow(dead_code, reason = "the tests use the rest")]
+#[path = "../tests/protocols/mod.rs"]
+mod protocols;
+
+use protocols::raft::raft;
 use raftlab_explorer::{Error, explore};
-use raftlab_protocols::raft::raft;
 use stateright::actor::Network;
 
 fn main() -> Result<(), Error> {

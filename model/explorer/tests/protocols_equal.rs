@@ -1,5 +1,4 @@
-//! Compares the explorer with known results for Raft and the small protocols. `support/explored.rs` describes what is
-//! compared.
+//! Compares the explorer with known results for Raft. `support/explored.rs` describes what is compared.
 
 use crate::support::cases;
 
@@ -7,16 +6,6 @@ use crate::support::explored::{AllSettings, OneSetting, Setting};
 use raftlab_explorer::Mode;
 
 const TWO_THREADS: Setting = Setting { mode: Mode::Exact, threads: 2 };
-
-#[test]
-fn models_with_timers_boundaries_storage_and_choices() {
-    cases::others(&mut AllSettings::default());
-}
-
-#[test]
-fn crashes() {
-    cases::crashes_of_others(&mut AllSettings::default());
-}
 
 #[test]
 fn rafts() {

@@ -4,9 +4,10 @@
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 
-use raftlab_explorer::complete::{Complete, CompleteState, PROPERTIES_MAX};
-use raftlab_protocols::{lww, paxos, ping_pong, pinger, raft, reliable_link};
-use stateright::actor::{ActorModel, ActorModelState, LossyNetwork, Network, Timers};
+use crate::protocols::{paxos, raft, single_copy};
+use crate::support::complete::{Complete, CompleteState, PROPERTIES_MAX};
+use crate::support::lottery::lottery;
+use stateright::actor::{ActorModel, ActorModelState, Network, Timers};
 use stateright::{Checker, Expectation, Model, Path};
 
 fn hash(state: &impl Hash) -> u64 {
@@ -50,18 +51,20 @@ macro_rules! assert_counts_agree {
 }
 
 #[test]
+fn stateright_counts_the_published_number_of_states() {
+    let model = single_copy::single_copy(2, 1, Network::new_unordered_nonduplicating([]));
+    let checker = Complete(model).checker().spawn_bfs().join();
+    checker.assert_properties();
+    assert_eq!(checker.unique_state_count(), 93);
+}
+
+#[test]
 fn complete_hash_counts_as_many_states_as_equality() {
-    let link = reliable_link::Config { values: 2, in_flight_max: 3 };
-    let config = ping_pong::Config { max: 3, counts_messages: true };
     // Covers timers and crashes, a history, random choices, the last message, queues, and storage.
     assert_counts_agree!(5, raft::raft(3, Network::new_unordered_nonduplicating([])));
     assert_counts_agree!(20, paxos::paxos(1, 3, Network::new_unordered_nonduplicating([])));
-    assert_counts_agree!(4, lww::lww(2, Network::new_unordered_nonduplicating([])));
-    let lossy = ping_pong::ping_pong(config, Network::new_unordered_duplicating([]));
-    assert_counts_agree!(20, lossy.lossy_network(LossyNetwork::Yes));
-    assert_counts_agree!(6, pinger::pinger(3, Network::new_ordered([])));
-    let crashing = reliable_link::reliable_link(link, Network::new_unordered_duplicating([]));
-    assert_counts_agree!(6, crashing.max_crashes(1));
+    assert_counts_agree!(5, lottery(2, false, Network::new_unordered_duplicating([])));
+    assert_counts_agree!(6, lottery(2, false, Network::new_ordered([])));
 }
 
 /// Returns all combinations of timers on two servers, as states that are otherwise equal.
@@ -94,13 +97,13 @@ fn moving_a_timer_between_servers_changes_the_hash() {
     assert!(own.len() < states.len());
 }
 
-type Judged = ActorModel<pinger::Server>;
+type Judged = ActorModel<raft::Server>;
 
 /// Creates a model with a single state and one property for each name. Properties whose name starts with "not" are
 /// false.
 fn model_with_properties(names: &[&'static str]) -> Complete<Judged> {
     let model_with_properties = |model: Judged, name: &&'static str| {
-        let condition: fn(&Judged, &ActorModelState<pinger::Server>) -> bool =
+        let condition: fn(&Judged, &ActorModelState<raft::Server>) -> bool =
             if name.starts_with("not") { |_, _| false } else { |_, _| true };
         model.property(Expectation::Always, name, condition)
     };
@@ -125,8 +128,7 @@ fn too_many_properties_are_rejected() {
 
 #[test]
 fn wrapper_preserves_steps_and_diagrams() {
-    let config = ping_pong::Config { max: 2, counts_messages: false };
-    let model = ping_pong::ping_pong(config, Network::new_unordered_duplicating([]));
+    let model = lottery(2, false, Network::new_unordered_duplicating([]));
     let wrapped = Complete(model.clone());
     let (plain, complete) = (model.init_states().remove(0), wrapped.init_states().remove(0));
     assert_eq!(complete.0, plain);

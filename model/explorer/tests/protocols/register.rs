@@ -9,8 +9,6 @@
 //! - In an ordered network, stateright also records deliveries that the receiver ignores, because they change the
 //!   queue. With [`paxos`](super::paxos), a client can receive two confirmations of its write. Its history is then
 //!   invalid, and "linearizable" is violated although nothing went wrong.
-//! - In a duplicating network, a write can be delivered again after it was answered. [`abd`](super::abd) treats it as
-//!   a new write with a new timestamp, so its state space is infinite there: limit the depth.
 
 use std::fmt::Debug;
 use std::hash::Hash;
@@ -102,7 +100,7 @@ where
 }
 
 /// Returns whether one of the clients writes this value. The first client writes A, the next one B.
-pub(super) fn is_written(value: Value, clients: usize) -> bool {
+fn is_written(value: Value, clients: usize) -> bool {
     ('A'..).take(clients).any(|written| written == value)
 }
 

@@ -21,24 +21,24 @@ use std::time::Duration;
 
 use super::cases::{Case, Visitor};
 use super::survey::{Survey, reported, survey};
-use raftlab_explorer::complete::Complete;
+use crate::support::complete::Complete;
 use raftlab_explorer::{Explorer, Limit, Mode, Property, Reads, Report, System, explore};
 use stateright::actor::{Actor, ActorModel};
-use stateright::{Checker, Expectation, Model};
+use stateright::{Checker, Model};
 
 /// Largest state space that is also searched naively.
 const NAIVE_MAX: usize = 20_000;
 /// Largest state space that is explored in every configuration. Larger ones are explored in three.
 const EVERY_MAX: usize = 100_000;
 
-/// A model without its `eventually` properties, which the explorer rejects.
-struct WithoutEventually<'a, S> {
+/// A model whose properties can be left out.
+struct Subject<'a, S> {
     system: &'a S,
     /// True if properties and the boundary are evaluated. Otherwise no whole states are built.
     checks_properties: bool,
 }
 
-impl<S: System> System for WithoutEventually<'_, S> {
+impl<S: System> System for Subject<'_, S> {
     type Actor = S::Actor;
     type Config = S::Config;
     type History = S::History;
@@ -53,8 +53,7 @@ impl<S: System> System for WithoutEventually<'_, S> {
 
     fn properties(&self) -> Vec<Property<Self>> {
         let all = self.model().properties.iter();
-        let checked =
-            all.filter(|property| self.checks_properties && property.expectation != Expectation::Eventually);
+        let checked = all.filter(|_| self.checks_properties);
         let reads = |property: &stateright::Property<_>| Reads::State(property.condition);
         checked
             .map(|property| Property {
@@ -121,20 +120,13 @@ where
         + Sync
         + 'static,
 {
-    let eventually = |property: &stateright::Property<M>| property.expectation == Expectation::Eventually;
-    let eventual: Vec<_> =
-        model.properties().into_iter().filter(eventually).map(|property| property.name).collect();
     let builder = model.checker();
     let builder = match within {
         None => builder,
         Some(depth) => builder.target_max_depth(depth),
     };
     let found = builder.spawn_bfs().join().discoveries();
-    found
-        .into_iter()
-        .filter(|(name, _)| !eventual.contains(name))
-        .map(|(name, path)| (name, path.into_actions().len()))
-        .collect()
+    found.into_iter().map(|(name, path)| (name, path.into_actions().len())).collect()
 }
 
 /// Explores in up to four parts, each resumed from a checkpoint with another number of threads.
@@ -182,7 +174,7 @@ impl Visitor for AllSettings {
         C: Send + Sync + 'static,
         H: Clone + Debug + Hash + PartialEq + Send + Sync + 'static,
     {
-        let system = WithoutEventually { system: &model, checks_properties: true };
+        let system = Subject { system: &model, checks_properties: true };
         self.cases += 1;
         let naive = (case.count.0 <= NAIVE_MAX).then(|| survey(&system, steps(case)));
         let mut first: Option<Survey> = naive.clone();
@@ -227,7 +219,7 @@ impl Visitor for OneSetting {
         H: Clone + Debug + Hash + PartialEq + Send + Sync + 'static,
     {
         // Only counts are compared, and none of these models has a boundary.
-        let system = WithoutEventually { system: &model, checks_properties: false };
+        let system = Subject { system: &model, checks_properties: false };
         let report = configure(&system, case, self.0).run().expect("an exploration");
         assert_counts(&report, case, self.0);
         let progress = &report.progress;

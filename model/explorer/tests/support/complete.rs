@@ -3,7 +3,7 @@
 //! stateright identifies a state by a 64-bit hash. In version 0.31 its sets and maps hash their elements but not
 //! their length, so the border between two adjacent sets is lost. Servers whose timers are
 //! `[{Election}, {Replication}]` and `[{Election, Replication}, {}]` can have the same hash. The second state is then
-//! silently skipped. In the Raft example (crate `raftlab-protocols`), more than a tenth of all states are lost this
+//! silently skipped. In the Raft example (`protocols/raft.rs`), more than a tenth of all states are lost this
 //! way.
 //!
 //! A correct explorer therefore disagrees with plain stateright. Tests compare it with stateright over [`Complete`]

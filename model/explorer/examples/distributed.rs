@@ -7,11 +7,15 @@
 //! Without hosts, the process explores alone, for comparison. A depth of 0 means no limit. Properties are not
 //! checked, because this measures only the search.
 
+#[allow(dead_code, reason = "the tests use the rest")]
+#[path = "../tests/protocols/mod.rs"]
+mod protocols;
+
 use std::env;
 
+use protocols::paxos::paxos;
+use protocols::raft::raft;
 use raftlab_explorer::{Cluster, Error, Mode, Property, System, explore};
-use raftlab_protocols::paxos::paxos;
-use raftlab_protocols::raft::raft;
 use stateright::actor::{ActorModel, Network};
 
 fn main() -> Result<(), Error> {

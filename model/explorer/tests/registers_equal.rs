@@ -1,7 +1,7 @@
 //! Compares the explorer with known results for the register protocols. `support/explored.rs` describes what is
 //! compared.
 //!
-//! `protocols_equal.rs` does the same for the other protocols.
+//! `protocols_equal.rs` does the same for Raft.
 
 use crate::support::cases;
 
@@ -14,7 +14,7 @@ const TWO_THREADS: Setting = Setting { mode: Mode::Exact, threads: 2 };
 fn registers() {
     let mut explored = AllSettings::default();
     cases::registers(&mut explored);
-    assert!(explored.cases >= 16 && explored.in_parts > 0);
+    assert!(explored.cases >= 9 && explored.in_parts > 0);
 }
 
 #[test]

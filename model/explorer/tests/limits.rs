@@ -5,10 +5,10 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use crate::protocols::raft::{Server, raft};
 use raftlab_explorer::{
     Explorer, Limit, Mode, PANIC, Progress, Property, Report, Symmetric, System, explore,
 };
-use raftlab_protocols::raft::{Server, raft};
 use stateright::Expectation;
 use stateright::actor::{ActorModel, Network};
 
@@ -201,7 +201,7 @@ fn peak() -> Option<usize> {
 }
 
 /// Must run alone, because it measures the whole process:
-/// `cargo test -p raftlab-protocols --test main reported_memory -- --ignored`.
+/// `cargo test -p raftlab-explorer --test main reported_memory -- --ignored`.
 #[test]
 #[ignore = "must run alone"]
 #[expect(clippy::cast_precision_loss, reason = "a ratio to print")]

@@ -4,6 +4,7 @@ mod catalogue;
 mod command;
 mod console;
 mod engines;
+mod fuzz;
 mod gallery;
 mod readme;
 mod reads;

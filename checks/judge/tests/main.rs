@@ -1,5 +1,6 @@
 //! The integration tests of `raftlab-judge`.
 
+mod fuzz;
 mod journals;
 mod linearizable;
 mod quorums;

@@ -8,6 +8,7 @@ mod control;
 mod diagnose;
 mod diagnosed;
 mod findings;
+mod fuzz;
 mod hostile;
 mod lanes;
 mod random;

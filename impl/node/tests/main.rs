@@ -2,6 +2,7 @@
 
 mod chaos;
 mod clock;
+mod fuzz;
 mod inspect;
 mod journal;
 mod kv;

@@ -17,7 +17,7 @@ use raftlab_node::wire::{
     Arrivals, Codec, DATAGRAM_BYTES_MAX, Dropped, Header, Key, Limits, RoundTrip, Stamps, coalesce,
 };
 
-use crate::{Reached, Source};
+use super::harness::{Reached, Source};
 
 const CLUSTER: u128 = 0xfeed;
 const SECRET: [u8; 32] = [7; 32];

@@ -11,7 +11,7 @@ use raftlab_node::peers::Peers;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::{Reached, Source};
+use super::harness::{Reached, Source};
 
 const VALID: &[&str] = &[
     r#"{"op":"open","timeout_ms":5}"#,

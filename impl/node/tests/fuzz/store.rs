@@ -5,7 +5,7 @@ use std::sync::OnceLock;
 use raftlab_core::{Entry, Index, LogId, Payload, Request, Sequence, SessionId, Term};
 use raftlab_node::kv::{Command, Operation, Store};
 
-use crate::{Reached, Source};
+use super::harness::{Reached, Source};
 
 /// Decodes a randomly mutated command or snapshot.
 ///

@@ -4,7 +4,7 @@ use std::sync::OnceLock;
 
 use raftlab_lab::scenario::{Command, Scenario, VERBS};
 
-use crate::{Reached, Source};
+use super::harness::{Reached, Source};
 
 const DEMO: &str = include_str!("../../../scenarios/demo.scenario");
 

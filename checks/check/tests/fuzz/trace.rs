@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 
 use raftlab_check::trace::{Recorded, Trace};
 
-use crate::{Reached, Source};
+use super::harness::{Reached, Source};
 
 /// Maximum number of steps to replay. Longer traces take too long.
 const STEPS_MAX: usize = 12;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use raftlab_judge::history::{About, History, Writer};
 use raftlab_judge::linearizable::{Limits, Verdict, judge};
 
-use crate::{Reached, Source};
+use super::harness::{Reached, Source};
 
 const VALID: &str = r#"{"schema":"raftlab-history/1","seed":7}
 {"client":1,"key":"k","op":"put","argument":"a","start_us":10,"end_us":25,"outcome":"done"}

@@ -13,7 +13,7 @@ use raftlab_node::amnesia::KnownWrites;
 use raftlab_node::disk::{Disk, File, MemoryDisk};
 use raftlab_node::wal::{Identity, OpenError, Wal};
 
-use crate::{Reached, Source};
+use super::harness::{Reached, Source};
 
 const OURS: Identity = Identity { cluster: 0x5eed, server: NodeId(1) };
 

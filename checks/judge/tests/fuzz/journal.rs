@@ -15,7 +15,7 @@ use raftlab_node::kv::{Command, Operation};
 use raftlab_node::replica::{DiskIo, Replica, StepOutput};
 use raftlab_node::wal::Identity;
 
-use crate::{Reached, Source};
+use super::harness::{Reached, Source};
 
 const HEAD_BYTES: usize = 72;
 const RECORD_HEAD_BYTES: usize = 12;

@@ -4,5 +4,7 @@ mod amnesia;
 mod clients;
 mod host;
 mod host_bugs;
+mod physics;
+mod queue;
 mod support;
 mod world;

@@ -114,8 +114,6 @@ pub enum Command {
     Replay(ReplayArgs),
     /// Browse the states of a check in stateright's web Explorer
     Explore(ExploreArgs),
-    /// Compare the speed of the search engines
-    Bench(BenchArgs),
     /// Print a shell completion script
     Completions {
         /// Shell to print completions for
@@ -337,13 +335,7 @@ pub struct FormatArgs {
     /// Write a Mermaid sequence diagram
     #[arg(long)]
     pub mermaid: bool,
-    /// Write a ShiViz log with vector clocks
-    #[arg(long)]
-    pub shiviz: bool,
-    /// Write a trace in Apalache's Informal Trace Format
-    #[arg(long)]
-    pub itf: bool,
-    /// Write the steps as JSON
+    /// Write the events that the web page plays, as JSON
     #[arg(long)]
     pub json: bool,
 }
@@ -365,20 +357,6 @@ pub struct ExploreArgs {
     /// Bounds.
     #[command(flatten)]
     pub bounds: BoundsArgs,
-}
-
-/// Arguments of `check bench`.
-#[derive(Clone, Debug, Args)]
-pub struct BenchArgs {
-    /// Measure only this model; can be repeated
-    #[arg(long, value_name = "NAME")]
-    pub model: Vec<String>,
-    /// Use small models, which take seconds
-    #[arg(long)]
-    pub quick: bool,
-    /// Number of runs of each engine on each model; the median is reported
-    #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=99))]
-    pub runs: u32,
 }
 
 impl BoundsArgs {

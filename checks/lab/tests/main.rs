@@ -7,6 +7,7 @@ mod control;
 mod diagnose;
 mod diagnosed;
 mod findings;
+mod fuzz;
 mod hostile;
 mod journals;
 mod random;

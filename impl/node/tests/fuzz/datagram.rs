@@ -1,0 +1,342 @@
+//! Datagrams from the network: noise, damaged datagrams, and datagrams with a valid authentication tag but invalid
+//! content. Messages that are accepted go to Raft cores in every role.
+//!
+//! The core must not panic, and it checks its own invariants after each step. It must write all changes of its durable
+//! state to disk. Neither its term nor its commitIndex may decrease, and other servers must be able to decode every
+//! message that it sends.
+
+use std::sync::{Arc, OnceLock};
+
+use raftlab_core::{
+    AppendResult, Body, Command, Config, Durable, Entry, Features, Index, Input, Lease, LogId, Membership,
+    Message, NodeId, Payload, Raft, ReadMode, Round, Snapshot, Span, Term, Time, Timer, Voters, Write,
+};
+use raftlab_node::amnesia::{Claims, WriteId};
+use raftlab_node::kv;
+use raftlab_node::wire::{
+    Arrivals, Codec, DATAGRAM_BYTES_MAX, Dropped, Header, Key, Limits, RoundTrip, Stamps, coalesce,
+};
+
+use super::harness::{Reached, Source};
+
+const CLUSTER: u128 = 0xfeed;
+const SECRET: [u8; 32] = [7; 32];
+const OWN: NodeId = NodeId(1);
+
+/// Maximum number of datagrams in one case.
+const DATAGRAMS_MAX: usize = 4;
+
+/// Sends a few datagrams to servers in several roles.
+///
+/// # Panics
+///
+/// Panics if a server panics, or if its disk does not match its state.
+pub fn run(input: &[u8], reached: &mut Reached) {
+    let mut source = Source::new(input);
+    let codec = codec(OWN, 9);
+    let (mut arrivals, mut round_trip) = (Arrivals::default(), RoundTrip::default());
+    let mut servers: Vec<Server> = servers().iter().filter(|_| source.coin()).cloned().collect();
+    for _ in 0..=source.below(DATAGRAMS_MAX) {
+        let bytes = datagram(&mut source);
+        reached.note("datagrams");
+        match codec.decode(&bytes) {
+            Ok(received) => {
+                reached.note("accepted datagrams");
+                let header = received.header;
+                let _ = arrivals.note(received.incarnation, header.sequence);
+                assert!(
+                    !arrivals.note(received.incarnation, header.sequence).is_first(),
+                    "a duplicate datagram was accepted"
+                );
+                let now = source.number();
+                let _ = (round_trip.receive(now, header.stamps), round_trip.stamps(now));
+                for (server, message) in servers.iter_mut().zip(received.message.iter().cycle()) {
+                    server.receive(received.from, message, &mut source, reached);
+                }
+            }
+            Err(Dropped::Malformed) => reached.note("authenticated datagrams with invalid content"),
+            Err(_) => reached.note("rejected datagrams"),
+        }
+    }
+}
+
+fn codec(own: NodeId, incarnation: u64) -> Codec {
+    Codec::new(CLUSTER, own, incarnation, Key::new(SECRET), Limits::default())
+}
+
+/// Returns a datagram for the server [`OWN`]: valid, damaged, with invalid content, or noise.
+fn datagram(source: &mut Source) -> Vec<u8> {
+    let kind = source.byte() % 16;
+    if kind == 0 {
+        let count = source.below(200);
+        return source.bytes(count).to_vec();
+    }
+    let from = NodeId(2 + u64::from(source.byte() % 4));
+    let incarnation = source.number();
+    let (receiver_incarnation, sequence) = (source.number(), source.number());
+    let mut bytes = Vec::new();
+    let stamp = |source: &mut Source| u32::try_from(source.number()).unwrap_or(u32::MAX);
+    let stamps = Stamps { sent: stamp(source), echo: stamp(source), held: stamp(source) };
+    let message = message(source);
+    let mut content = postcard::to_stdvec(&message).expect("a message has an encoding");
+    let mut write = || WriteId { incarnation: source.number(), number: source.number() };
+    let claims = Claims { last: write(), earlier: write(), of_receiver: write() };
+    let header = Header { receiver_incarnation, sequence, stamps, claims };
+    let sent = codec(from, incarnation).encode(OWN, header, Some(message), &mut bytes);
+    assert!(sent.is_some(), "the message fits into a datagram");
+    match kind {
+        // Unchanged.
+        1..=8 => {}
+        // Damaged on the way.
+        9 | 10 => source.mutate(&mut bytes),
+        // Valid authentication tag, but changed content or random bytes.
+        _ => {
+            bytes.truncate(bytes.len() - content.len() - 16);
+            if kind == 15 {
+                let count = source.below(100);
+                content = source.bytes(count).to_vec();
+            } else {
+                source.mutate(&mut content);
+            }
+            bytes.extend(content);
+            let tag = blake3::keyed_hash(&SECRET, &bytes);
+            bytes.extend(&tag.as_bytes()[..16]);
+        }
+    }
+    bytes.truncate(DATAGRAM_BYTES_MAX);
+    bytes
+}
+
+/// Returns any message, including ones that no correct server sends.
+fn message(source: &mut Source) -> Message {
+    let term = Term(source.number());
+    let body = match source.byte() % 16 {
+        0 => Body::RequestVote { last: id(source), transfer: source.coin() },
+        1 => Body::VoteReply { granted: source.coin() },
+        2 => Body::PreVote { last: id(source) },
+        3 => Body::PreVoteReply { asked: Term(source.number()), granted: source.coin() },
+        4..=8 => {
+            let (prev, commit, round) = (id(source), Index(source.number()), Round(source.number()));
+            Body::AppendEntries { prev, entries: entries(source, prev), commit, round }
+        }
+        9 => Body::AppendReply {
+            answer: AppendResult::Accepted { matched: Index(source.number()) },
+            round: Round(source.number()),
+            promise: Span(source.number()),
+        },
+        10 => Body::AppendReply {
+            answer: AppendResult::Rejected { prev: Index(source.number()), hint: id(source) },
+            round: Round(source.number()),
+            promise: Span(source.number()),
+        },
+        11..=13 => chunk(source),
+        14 => Body::SnapshotReply { last: id(source), held: source.number() },
+        _ => [Body::TimeoutNow, Body::NewerTerm][usize::from(source.coin())].clone(),
+    };
+    Message { term, body }
+}
+
+fn id(source: &mut Source) -> LogId {
+    LogId::new(Term(source.number()), Index(source.number()))
+}
+
+/// Returns log entries, which usually fit after `prev`.
+fn entries(source: &mut Source, prev: LogId) -> Vec<Entry> {
+    let (count, follows) = (source.below(5), !source.byte().is_multiple_of(8));
+    let mut last = prev;
+    let mut next = |source: &mut Source| {
+        let term = Term(last.term.0.saturating_add(u64::from(source.byte().is_multiple_of(8))).max(1));
+        last = if follows { LogId::new(term, last.index.next()) } else { id(source) };
+        Entry { id: last, payload: payload(source) }
+    };
+    (0..count).map(|_| next(source)).collect()
+}
+
+fn payload(source: &mut Source) -> Payload {
+    let count = source.below(12);
+    match source.byte() % 8 {
+        0 => Payload::Noop,
+        1 | 2 => Payload::Membership(membership(source)),
+        _ => Payload::Command(Command::new(source.bytes(count))),
+    }
+}
+
+fn membership(source: &mut Source) -> Arc<Membership> {
+    let (voters, learners) = (source.byte(), source.byte());
+    let named = |bits: u8| (0..8).filter(move |at| bits >> at & 1 == 1).map(|at| NodeId(at + 1));
+    Arc::new(Membership::of(Voters::new(named(voters))).with_learners(named(learners)))
+}
+
+/// Returns a snapshot chunk, often with the whole snapshot.
+fn chunk(source: &mut Source) -> Body {
+    let (count, is_whole) = (source.below(30), source.coin());
+    let data = source.bytes(count);
+    let (offset, length) = if is_whole { (0, data.len() as u64) } else { (source.number(), source.number()) };
+    Body::InstallSnapshot {
+        last: id(source),
+        membership: membership(source),
+        offset,
+        length,
+        data: data.into(),
+    }
+}
+
+/// A server and its disk.
+#[derive(Clone, Debug)]
+struct Server {
+    raft: Raft,
+    durable: Durable,
+    now: Time,
+}
+
+impl Server {
+    fn receive(&mut self, from: NodeId, message: &Message, source: &mut Source, reached: &mut Reached) {
+        reached.note(match self.raft.role() {
+            raftlab_core::Role::Follower { .. } => "steps of a follower",
+            raftlab_core::Role::PreCandidate { .. } => "steps of a pre-candidate",
+            raftlab_core::Role::Candidate { .. } => "steps of a candidate",
+            raftlab_core::Role::Leader { .. } => "steps of a leader",
+        });
+        self.step(Input::Receive { from, message: message.clone() }, reached);
+        // Timeouts and client requests can reveal what an invalid message has damaged.
+        match source.byte() % 16 {
+            0 => self.step(Input::Timeout(*source.one_of(&Timer::ALL)), reached),
+            1 => self.step(Input::Propose(Command::new(b"x")), reached),
+            2 => self.step(Input::Read(raftlab_core::ReadId(1)), reached),
+            3 => self.step(Input::Compact { through: self.raft.commit(), state: b"s"[..].into() }, reached),
+            4 => self.restart(),
+            _ => {}
+        }
+    }
+
+    /// Processes one input and writes to disk at once.
+    fn step(&mut self, input: Input, reached: &mut Reached) {
+        self.now = self.now.after(Span(1000));
+        let (term, commit, vote) = (self.raft.term(), self.raft.commit(), self.raft.voted_for());
+        let effects = self.raft.step(self.now, input);
+        let outbox = effects.persist(|writes| {
+            reached.note("steps with writes");
+            for write in writes {
+                self.durable.apply(write);
+            }
+            Ok::<(), ()>(())
+        });
+        let outbox = outbox.expect("this disk does not fail");
+        assert!(self.raft.term() >= term, "{:?}: the term decreased from {term}", self.raft);
+        assert!(self.raft.commit() >= commit, "{:?}: commitIndex decreased from {commit}", self.raft);
+        let votes = (vote, self.raft.voted_for());
+        let is_kept = votes.0.is_none() || votes.0 == votes.1;
+        assert!(self.raft.term() > term || is_kept, "{:?}: vote changed in a term: {votes:?}", self.raft);
+        self.assert_durable();
+        self.assert_decodable(outbox.messages);
+        if let Some(snapshot) = outbox.restored {
+            reached.note("installed snapshots");
+            let _ = kv::Store::restore(&snapshot.state);
+        }
+        for entry in outbox.committed {
+            reached.note("committed entries");
+            if let Payload::Command(command) = entry.payload {
+                let _ = kv::Command::decode(&command);
+            }
+        }
+        if let Some(persisted) = outbox.persisted {
+            self.step(Input::Persisted(persisted), reached);
+        }
+    }
+
+    /// Asserts that other servers can decode these messages.
+    fn assert_decodable(&self, mut messages: Vec<(NodeId, Message)>) {
+        coalesce(&mut messages);
+        let (own, mut bytes) = (codec(OWN, 9), Vec::new());
+        for (to, message) in messages.into_iter().filter(|(to, _)| *to != OWN) {
+            let sent = own.encode(to, Header::default(), Some(message.clone()), &mut bytes);
+            let read = codec(to, 9).decode(&bytes);
+            let is_read =
+                sent.is_some() && read.as_ref().is_ok_and(|read| read.message.as_ref() == Some(&message));
+            assert!(is_read, "{:?} sends {message:?}, but {to} decodes {read:?}", self.raft);
+        }
+    }
+
+    /// Asserts that the disk contains everything that the server must remember.
+    fn assert_durable(&self) {
+        let Durable { term, voted_for, log, promise, .. } = &self.durable;
+        assert_eq!((*term, *voted_for), (self.raft.term(), self.raft.voted_for()), "{:?}", self.raft);
+        assert_eq!((log, *promise), (self.raft.log(), self.raft.promise()), "{:?}", self.raft);
+    }
+
+    fn restart(&mut self) {
+        let config = self.raft.config().clone();
+        let (raft, _) = Raft::recover(config, self.durable.clone());
+        self.raft = raft;
+    }
+}
+
+/// Returns servers in every role, with and without optional features, with a log and with a snapshot.
+fn servers() -> &'static [Server] {
+    static SERVERS: OnceLock<Vec<Server>> = OnceLock::new();
+    SERVERS.get_or_init(|| {
+        let lease = Lease { promise: Span(10_000), drift: Span(1000) };
+        let all = Features {
+            pre_vote: true,
+            check_quorum: true,
+            disregard_votes: true,
+            reads: ReadMode::Lease(lease),
+        };
+        let logs = [Durable::default(), short_log(), behind_a_snapshot()];
+        let mut servers = Vec::new();
+        for features in [Features::default(), all] {
+            for log in &logs {
+                let follower = recovered(features, log.clone());
+                let candidate = campaigning(follower.clone());
+                servers.extend([follower, candidate.clone(), leading(candidate)]);
+            }
+        }
+        servers
+    })
+}
+
+fn recovered(features: Features, durable: Durable) -> Server {
+    let config = Config::new(OWN, Voters::new([1, 2, 3].map(NodeId)), 4).expect("the server is a voter");
+    let (raft, _) = Raft::recover(config.with(features), durable.clone());
+    Server { raft, durable, now: Time(0) }
+}
+
+fn short_log() -> Durable {
+    let mut durable = Durable::default();
+    let entry = |term, index| Entry {
+        id: LogId::new(Term(term), Index(index)),
+        payload: Payload::Command(Command::new(b"old")),
+    };
+    durable.apply(&Write::Vote { term: Term(3), voted_for: Some(NodeId(2)) });
+    durable.apply(&Write::Log {
+        after: Index(0),
+        entries: vec![entry(1, 1), entry(1, 2), entry(3, 3), entry(3, 4)],
+    });
+    durable
+}
+
+fn behind_a_snapshot() -> Durable {
+    let mut durable = short_log();
+    durable.apply(&Write::Snapshot(Arc::new(Snapshot {
+        last: LogId::new(Term(1), Index(2)),
+        membership: Arc::new(Membership::of(Voters::new([1, 2, 3].map(NodeId)))),
+        state: b"state"[..].into(),
+    })));
+    durable
+}
+
+fn campaigning(mut server: Server) -> Server {
+    server.step(Input::Timeout(Timer::Election), &mut Reached::default());
+    server
+}
+
+fn leading(mut server: Server) -> Server {
+    let granted = |body, term| Input::Receive { from: NodeId(2), message: Message { term, body } };
+    let asked = server.raft.term();
+    let reached = &mut Reached::default();
+    server.step(granted(Body::PreVoteReply { asked, granted: true }, asked), reached);
+    let term = server.raft.term();
+    server.step(granted(Body::VoteReply { granted: true }, term), reached);
+    assert!(server.raft.is_leader(), "{:?} was not elected", server.raft);
+    server
+}

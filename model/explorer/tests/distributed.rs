@@ -1,0 +1,430 @@
+//! Distributed exploration gives the same result as a single process: the same states, steps, levels and verdicts,
+//! and paths of the same length.
+//!
+//! The processes are real, and connected over the loopback interface. The test program starts itself again with a
+//! [`Job`] in its environment. Random systems are explored by threads instead, which communicate only through
+//! sockets.
+
+use std::borrow::Cow;
+use std::fs;
+use std::net::TcpListener;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::atomic::{AtomicU16, AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use crate::protocols::paxos::paxos;
+use crate::protocols::raft::raft;
+use crate::protocols::single_copy::single_copy;
+use crate::support::random_system::for_each_system;
+use proptest::prelude::TestCaseError;
+use proptest::prop_assert_eq;
+use raftlab_explorer::{Cluster, Error, Explorer, Mode, Permutation, Report, System, explore};
+use stateright::Expectation;
+use stateright::actor::{Actor, ActorModel, Id, Network, Out};
+
+/// Environment variable with the job of a child process.
+const JOB: &str = "RAFTLAB_DISTRIBUTED_JOB";
+/// A process that runs longer than this is considered hung, and is killed.
+const TIMEOUT: Duration = Duration::from_secs(40);
+
+/// The task of one process.
+#[derive(Clone, Debug, Default)]
+struct Job {
+    model: String,
+    process: usize,
+    hosts: Vec<String>,
+    threads: usize,
+    split_at: u64,
+    max_depth: Option<u32>,
+    max_states: Option<u64>,
+    keeps_going: bool,
+    /// Directory for checkpoints, which are written after each round.
+    checkpoints: Option<PathBuf>,
+    resume: bool,
+    /// Aborts the process when it expands this level.
+    abort_at: Option<u32>,
+    result: PathBuf,
+}
+
+impl Job {
+    fn of(model: &str) -> Job {
+        Job { model: model.into(), threads: 1, split_at: 16, keeps_going: true, ..Job::default() }
+    }
+
+    fn write(&self) -> String {
+        let option = |number: Option<u64>| number.map_or(String::new(), |number| number.to_string());
+        let path = |path: Option<&PathBuf>| path.map_or(String::new(), |path| path.display().to_string());
+        [
+            self.model.clone(),
+            self.process.to_string(),
+            self.hosts.join(","),
+            self.threads.to_string(),
+            self.split_at.to_string(),
+            option(self.max_depth.map(u64::from)),
+            option(self.max_states),
+            self.keeps_going.to_string(),
+            path(self.checkpoints.as_ref()),
+            self.resume.to_string(),
+            option(self.abort_at.map(u64::from)),
+            path(Some(&self.result)),
+        ]
+        .join(";")
+    }
+
+    fn read(text: &str) -> Job {
+        let words: Vec<&str> = text.split(';').collect();
+        Job {
+            model: words[0].into(),
+            process: words[1].parse().unwrap(),
+            hosts: words[2].split(',').map(Into::into).collect(),
+            threads: words[3].parse().unwrap(),
+            split_at: words[4].parse().unwrap(),
+            max_depth: words[5].parse().ok(),
+            max_states: words[6].parse().ok(),
+            keeps_going: words[7].parse().unwrap(),
+            checkpoints: Some(words[8]).filter(|path| !path.is_empty()).map(Into::into),
+            resume: words[9].parse().unwrap(),
+            abort_at: words[10].parse().ok(),
+            result: words[11].into(),
+        }
+    }
+
+    /// Runs the job. Without hosts, the process explores alone.
+    fn run(&self) -> Result<String, Error> {
+        match self.model.as_str() {
+            "paxos" => self.explore(&paxos(2, 3, Network::new_unordered_nonduplicating([]))),
+            "raft" => self.explore(&raft(3, Network::new_unordered_nonduplicating([]))),
+            "copies" => self.explore(&single_copy(3, 2, Network::new_unordered_nonduplicating([]))),
+            "gossip" => self.explore(&Gossip::new(4)),
+            other => panic!("unknown model {other}"),
+        }
+    }
+
+    fn explore<S: System>(&self, model: &S) -> Result<String, Error> {
+        let abort_at = self.abort_at;
+        let explorer = explore(model).threads(self.threads).mode(Mode::Fingerprints { seed: 7 });
+        let explorer = explorer.on_progress(move |progress| {
+            if abort_at.is_some_and(|depth| progress.depth >= depth) {
+                std::process::abort();
+            }
+        });
+        let explorer = if self.keeps_going { explorer.keep_going() } else { explorer };
+        let explorer = self.max_depth.into_iter().fold(explorer, Explorer::max_depth);
+        let explorer = self.max_states.into_iter().fold(explorer, Explorer::max_states);
+        if self.hosts.is_empty() {
+            return explorer.run().map(|report| outcome(&report));
+        }
+        let explorer =
+            self.checkpoints.iter().fold(explorer, |explorer, to| explorer.checkpoint(to, Duration::ZERO));
+        let resume = self.checkpoints.iter().filter(|_| self.resume);
+        let explorer = resume.fold(explorer, Explorer::resume);
+        let cluster = Cluster::new(self.process, self.hosts.clone()).split_at(self.split_at);
+        let report = explorer.distributed(cluster.connect_timeout(Duration::from_secs(10))).run()?;
+        let distribution = report.distribution.as_ref().expect("distribution statistics");
+        assert_eq!(distribution.processes, self.hosts.len());
+        assert!(distribution.imbalance() >= 1.0);
+        Ok(outcome(&report))
+    }
+}
+
+/// Returns everything that must not depend on the number of processes.
+fn outcome<S: System>(report: &Report<S>) -> String {
+    let counts = (report.progress.states, report.progress.generated, report.full_states, report.depth);
+    let mut verdicts: Vec<_> = report
+        .discoveries
+        .iter()
+        .map(|found| (found.property, found.is_violation, found.path.len()))
+        .collect();
+    verdicts.sort_unstable();
+    format!("{counts:?}\n{verdicts:?}\n{:?}\n{:?}\n{:?}", report.limit, report.levels, report.coverage)
+}
+
+/// Actors that count, and send their count to each other. They are interchangeable, and store no ids.
+struct Gossip(ActorModel<Gossiper>, usize);
+
+#[derive(Clone)]
+struct Gossiper(usize);
+
+impl Gossip {
+    fn new(actors: usize) -> Gossip {
+        let model = ActorModel::new((), ())
+            .actors((0..actors).map(|_| Gossiper(actors)))
+            .init_network(Network::new_unordered_nonduplicating([]))
+            .property(Expectation::Always, "no actor has counted to two", |_, state| {
+                state.actor_states.iter().all(|count| **count < 2)
+            })
+            .property(Expectation::Sometimes, "an actor has counted", |_, state| {
+                state.actor_states.iter().any(|count| **count > 0)
+            });
+        Gossip(model, actors)
+    }
+}
+
+impl Actor for Gossiper {
+    type Msg = u8;
+    type State = u8;
+    type Timer = ();
+    type Random = ();
+    type Storage = ();
+
+    fn on_start(&self, _: Id, _: &Option<()>, out: &mut Out<Self>) -> u8 {
+        out.set_timer((), Duration::ZERO..Duration::ZERO);
+        0
+    }
+
+    fn on_msg(&self, _: Id, count: &mut Cow<u8>, _: Id, received: u8, _: &mut Out<Self>) {
+        if received > **count {
+            *count.to_mut() = received;
+        }
+    }
+
+    fn on_timeout(&self, id: Id, count: &mut Cow<u8>, (): &(), out: &mut Out<Self>) {
+        *count.to_mut() += 1;
+        for peer in (0..self.0).map(Id::from).filter(|&peer| peer != id) {
+            out.send(peer, **count);
+        }
+    }
+}
+
+impl System for Gossip {
+    type Actor = Gossiper;
+    type Config = ();
+    type History = ();
+
+    fn model(&self) -> &ActorModel<Gossiper> {
+        &self.0
+    }
+
+    fn has_boundary(&self) -> bool {
+        false
+    }
+
+    fn symmetries(&self) -> Vec<Permutation> {
+        Permutation::all_of(0..self.1, self.1)
+    }
+}
+
+/// Returns free ports below the range that the system assigns on its own. Each is returned only once.
+fn hosts(count: usize) -> Vec<String> {
+    static NEXT: AtomicU16 = AtomicU16::new(0);
+    let start = u16::try_from(std::process::id() % 150).unwrap() * 100;
+    let mut hosts = Vec::new();
+    while hosts.len() < count {
+        let port = 12_000 + (start + NEXT.fetch_add(1, Ordering::Relaxed)) % 18_000;
+        let host = format!("127.0.0.1:{port}");
+        if TcpListener::bind(&host).is_ok() {
+            hosts.push(host);
+        }
+    }
+    hosts
+}
+
+/// A directory that is removed at the end of the test.
+struct Scratch(PathBuf);
+
+impl Scratch {
+    fn new() -> Scratch {
+        static NEXT: AtomicU64 = AtomicU64::new(0);
+        let name =
+            format!("raftlab-distributed-{}-{}", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed));
+        let directory = std::env::temp_dir().join(name);
+        fs::create_dir_all(&directory).unwrap();
+        Scratch(directory)
+    }
+}
+
+impl Drop for Scratch {
+    fn drop(&mut self) {
+        let _ = fs::remove_dir_all(&self.0);
+    }
+}
+
+/// A child process that is killed at the end of the test.
+struct Process(Child);
+
+impl Process {
+    fn start(job: &Job) -> Process {
+        let program = std::env::current_exe().unwrap();
+        let mut command = Command::new(program);
+        command.args(["--exact", "distributed::child_process", "--nocapture"]).env(JOB, job.write());
+        Process(command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap())
+    }
+
+    fn wait(&mut self) -> ExitStatus {
+        let start = Instant::now();
+        loop {
+            if let Some(status) = self.0.try_wait().unwrap() {
+                return status;
+            }
+            assert!(start.elapsed() < TIMEOUT, "a process does not end");
+            std::thread::sleep(Duration::from_millis(5));
+        }
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+/// Creates the jobs for several processes that explore together.
+fn jobs(job: &Job, processes: usize, scratch: &Path) -> Vec<Job> {
+    let hosts = hosts(processes);
+    let result = |process: usize| scratch.join(format!("result-{process}"));
+    let job_of = |process| Job { process, hosts: hosts.clone(), result: result(process), ..job.clone() };
+    (0..processes).map(job_of).collect()
+}
+
+/// Runs all jobs, and returns their results.
+fn run_all(jobs: &[Job]) -> Vec<String> {
+    for job in jobs {
+        let _ = fs::remove_file(&job.result);
+    }
+    let mut processes: Vec<_> = jobs.iter().map(Process::start).collect();
+    for process in &mut processes {
+        process.wait();
+    }
+    let result = |job: &Job| fs::read_to_string(&job.result).unwrap_or_else(|_| "no result".into());
+    jobs.iter().map(result).collect()
+}
+
+fn assert_same_result(job: &Job, processes: usize) {
+    let scratch = Scratch::new();
+    let expected = job.run().unwrap();
+    for (process, found) in run_all(&jobs(job, processes, &scratch.0)).into_iter().enumerate() {
+        assert_eq!(found, expected, "process {process} of {processes}: {job:?}");
+    }
+}
+
+/// Entry point of the child processes. Does nothing when run as a test.
+#[test]
+fn child_process() {
+    let Ok(job) = std::env::var(JOB) else { return };
+    let job = Job::read(&job);
+    let found = job.run().unwrap_or_else(|error| format!("error: {error}"));
+    let temporary = job.result.with_extension("tmp");
+    fs::write(&temporary, found).unwrap();
+    fs::rename(&temporary, &job.result).unwrap();
+}
+
+#[test]
+fn paxos_with_two_and_three_processes() {
+    let job = Job::of("paxos");
+    assert!(job.run().unwrap().starts_with("(16668, 32971, 16668, 20)"));
+    assert_same_result(&job, 2);
+    assert_same_result(&Job { threads: 2, ..job.clone() }, 3);
+    assert_same_result(&Job { split_at: 1_000_000, ..job }, 2);
+}
+
+#[test]
+fn raft_up_to_a_depth() {
+    let job = Job { max_depth: Some(7), ..Job::of("raft") };
+    assert_same_result(&job, 2);
+    assert_same_result(&Job { threads: 2, split_at: 3, ..job }, 3);
+}
+
+#[test]
+fn violation_ends_all_processes_at_the_same_depth() {
+    let job = Job { keeps_going: false, ..Job::of("copies") };
+    assert!(job.run().unwrap().contains("linearizable"));
+    assert_same_result(&job, 2);
+    assert_same_result(&Job { split_at: 2, ..job.clone() }, 3);
+    assert_same_result(&Job { keeps_going: true, ..job }, 3);
+}
+
+#[test]
+fn symmetric_model() {
+    let job = Job { max_depth: Some(6), ..Job::of("gossip") };
+    assert_same_result(&job, 2);
+    assert_same_result(&Job { threads: 2, ..job }, 3);
+}
+
+#[test]
+fn random_systems() {
+    for_each_system(60, |system| {
+        let model = system.model();
+        let mode = Mode::Fingerprints { seed: 3 };
+        let failed = |error: Error| TestCaseError::fail(error.to_string());
+        let expected = explore(&model).keep_going().mode(mode).run().map_err(failed)?;
+        let (processes, split_at) =
+            (2 + usize::from(expected.progress.states % 2 == 0), 1 + expected.progress.states / 20);
+        let hosts = hosts(processes);
+        let found: Vec<Result<String, Error>> = std::thread::scope(|scope| {
+            let explored: Vec<_> = (0..processes)
+                .map(|process| {
+                    let cluster = Cluster::new(process, hosts.clone()).split_at(split_at);
+                    let model = &model;
+                    scope.spawn(move || {
+                        let explorer = explore(model).keep_going().threads(1).mode(mode);
+                        explorer.distributed(cluster).run().map(|report| outcome(&report))
+                    })
+                })
+                .collect();
+            explored.into_iter().map(|thread| thread.join().unwrap()).collect()
+        });
+        for found in found {
+            prop_assert_eq!(found.map_err(failed)?, outcome(&expected));
+        }
+        Ok(())
+    });
+}
+
+#[test]
+fn limit_in_one_process_ends_all_and_they_can_resume() {
+    let scratch = Scratch::new();
+    let checkpoints = Some(scratch.0.join("saves"));
+    let job = Job { checkpoints, split_at: 100, max_states: Some(4_000), ..Job::of("paxos") };
+    let mut jobs = jobs(&job, 2, &scratch.0);
+    for found in run_all(&jobs) {
+        assert!(found.contains("Some(States)"), "{found}");
+    }
+    let expected = Job::of("paxos").run().unwrap();
+    for job in &mut jobs {
+        (job.max_states, job.resume) = (None, true);
+    }
+    for found in run_all(&jobs) {
+        assert_eq!(found, expected);
+    }
+}
+
+#[test]
+fn killed_process_ends_all_and_they_can_resume_from_the_last_checkpoint() {
+    let scratch = Scratch::new();
+    let checkpoints = Some(scratch.0.join("saves"));
+    let job = Job { checkpoints, split_at: 100, max_depth: Some(8), ..Job::of("raft") };
+    let mut jobs = jobs(&job, 3, &scratch.0);
+    jobs[1].abort_at = Some(7);
+    let found = run_all(&jobs);
+    assert_eq!(found[1], "no result");
+    for found in [&found[0], &found[2]] {
+        assert!(found.starts_with("error: distributed exploration: the connection"), "{found}");
+    }
+    for job in &mut jobs {
+        (job.abort_at, job.resume) = (None, true);
+    }
+    let expected = Job { max_depth: Some(8), ..Job::of("raft") }.run().unwrap();
+    for found in run_all(&jobs) {
+        assert_eq!(found, expected);
+    }
+}
+
+#[test]
+fn processes_with_different_options_are_rejected() {
+    let scratch = Scratch::new();
+    let mut jobs = jobs(&Job::of("paxos"), 2, &scratch.0);
+    jobs[1].max_depth = Some(3);
+    for found in run_all(&jobs) {
+        assert!(found.contains("the processes run different models or options"), "{found}");
+    }
+}
+
+#[test]
+fn missing_process_causes_a_timeout() {
+    let model = single_copy(2, 1, Network::new_unordered_nonduplicating([]));
+    let cluster = Cluster::new(0, hosts(2)).connect_timeout(Duration::from_millis(200));
+    let error = explore(&model).distributed(cluster).run().err().expect("a missing process");
+    assert!(matches!(error, Error::Cluster(_)), "{error}");
+}

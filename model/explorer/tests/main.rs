@@ -1,0 +1,19 @@
+//! The integration tests of the explorer.
+
+mod annotated;
+mod complete;
+#[cfg(feature = "distributed")]
+mod distributed;
+mod equality;
+mod limits;
+mod model_faults;
+mod nodes;
+mod protocols;
+mod protocols_equal;
+mod raft;
+mod random_systems;
+mod registers_equal;
+mod spill;
+mod support;
+mod symmetry;
+mod wrong_engines;

@@ -1,0 +1,234 @@
+//! Compares the explorer with known results for a protocol model: exact counts in total and for each level, verdicts,
+//! and lengths of paths. This is done with any number of threads, in both modes, in one run and in parts.
+//!
+//! # Depth
+//!
+//! Depth `n` in stateright means paths of `n` states. `max_depth(k)` in the explorer means paths of `k` steps, so `k`
+//! is `n - 1`. Both count the states at the limit, but only the explorer checks them. So discoveries with exactly `k`
+//! steps are only reported by the explorer.
+//!
+//! # Paths
+//!
+//! stateright 0.31 replaces a discovery by later ones, so its paths are not the shortest. The shortest length comes
+//! from a naive search.
+
+use std::collections::BTreeMap;
+use std::fmt::Debug;
+use std::hash::Hash;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use super::cases::{Case, Visitor};
+use super::survey::{Survey, reported, survey};
+use crate::support::complete::Complete;
+use raftlab_explorer::{Explorer, Limit, Mode, Property, Reads, Report, System, explore};
+use stateright::actor::{Actor, ActorModel};
+use stateright::{Checker, Model};
+
+/// Largest state space that is also searched naively.
+const NAIVE_MAX: usize = 20_000;
+/// Largest state space that is explored in every configuration. Larger ones are explored in three.
+const EVERY_MAX: usize = 100_000;
+
+/// A model whose properties can be left out.
+struct Subject<'a, S> {
+    system: &'a S,
+    /// True if properties and the boundary are evaluated. Otherwise no whole states are built.
+    checks_properties: bool,
+}
+
+impl<S: System> System for Subject<'_, S> {
+    type Actor = S::Actor;
+    type Config = S::Config;
+    type History = S::History;
+
+    fn model(&self) -> &ActorModel<S::Actor, S::Config, S::History> {
+        self.system.model()
+    }
+
+    fn has_boundary(&self) -> bool {
+        self.checks_properties
+    }
+
+    fn properties(&self) -> Vec<Property<Self>> {
+        let all = self.model().properties.iter();
+        let checked = all.filter(|_| self.checks_properties);
+        let reads = |property: &stateright::Property<_>| Reads::State(property.condition);
+        checked
+            .map(|property| Property {
+                expectation: property.expectation.clone(),
+                name: property.name,
+                reads: reads(property),
+            })
+            .collect()
+    }
+}
+
+/// Configuration of an exploration.
+#[derive(Clone, Copy, Debug)]
+pub struct Setting {
+    /// Mode.
+    pub mode: Mode,
+    /// Number of threads.
+    pub threads: usize,
+}
+
+fn fingerprints(seed: u64) -> Mode {
+    Mode::Fingerprints { seed }
+}
+
+/// Returns all configurations, or for large state spaces three that cover each mode and each number of threads.
+fn settings(states: usize) -> Vec<Setting> {
+    if states > EVERY_MAX {
+        let few = [(Mode::Exact, 2), (fingerprints(1), 3), (fingerprints(2), 1)];
+        return few.into_iter().map(|(mode, threads)| Setting { mode, threads }).collect();
+    }
+    let modes = [Mode::Exact, fingerprints(1), fingerprints(2)].into_iter();
+    modes.flat_map(|mode| (1..=3).map(move |threads| Setting { mode, threads })).collect()
+}
+
+fn configure<S: System>(system: &S, case: Case, setting: Setting) -> Explorer<'_, S> {
+    let explorer = explore(system).keep_going().mode(setting.mode).threads(setting.threads);
+    match steps(case) {
+        None => explorer,
+        Some(steps) => explorer.max_depth(steps),
+    }
+}
+
+/// Returns the depth limit in steps.
+fn steps(case: Case) -> Option<u32> {
+    case.within.map(|states| u32::try_from(states - 1).expect("a small depth"))
+}
+
+fn assert_counts<S: System>(report: &Report<S>, case: Case, setting: Setting) {
+    let counts = (report.progress.states, report.progress.generated, report.depth + 1);
+    let expected = (case.count.0 as u64, case.count.1 as u64, u32::try_from(case.count.2).unwrap());
+    assert_eq!(counts, expected, "{setting:?}");
+    // All models with a limit here have more states beyond it.
+    assert_eq!(report.limit, case.within.map(|_| Limit::Depth), "{setting:?}");
+    let sums =
+        report.levels.iter().fold((0, 0), |sums, level| (sums.0 + level.states, sums.1 + level.generated));
+    assert_eq!(sums, (expected.0, expected.1), "{setting:?}: level by level");
+}
+
+/// Returns stateright's discoveries, with the lengths of their paths.
+fn found_by_stateright<M>(model: M, within: Option<usize>) -> BTreeMap<&'static str, usize>
+where
+    M: Model<State: Clone + PartialEq + Hash + Send + Sync, Action: Clone + PartialEq>
+        + Send
+        + Sync
+        + 'static,
+{
+    let builder = model.checker();
+    let builder = match within {
+        None => builder,
+        Some(depth) => builder.target_max_depth(depth),
+    };
+    let found = builder.spawn_bfs().join().discoveries();
+    found.into_iter().map(|(name, path)| (name, path.into_actions().len())).collect()
+}
+
+/// Explores in up to four parts, each resumed from a checkpoint with another number of threads.
+fn in_parts<S: System>(system: &S, case: Case, mode: Mode) -> Report<S> {
+    static NEXT: AtomicUsize = AtomicUsize::new(0);
+    let name =
+        format!("raftlab-explorer-equal-{}-{}", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed));
+    let directory: PathBuf = std::env::temp_dir().join(name);
+    let part = (case.count.0 as u64 / 3).max(2);
+    let mut report = None;
+    for parts in 0..4 {
+        let setting = Setting { mode, threads: 1 + parts % 3 };
+        let explorer = configure(system, case, setting).checkpoint(&directory, Duration::from_secs(60));
+        let explorer = if parts == 0 { explorer } else { explorer.resume(&directory) };
+        // The last part has no limit.
+        let explorer = if parts == 3 { explorer } else { explorer.max_states(part * (parts as u64 + 1)) };
+        let run = explorer.run().expect("a part");
+        let is_complete = run.limit != Some(Limit::States);
+        report = Some(run);
+        if is_complete {
+            break;
+        }
+    }
+    let _ = std::fs::remove_dir_all(&directory);
+    report.expect("a part")
+}
+
+/// Explores each model in all configurations.
+#[derive(Default)]
+pub struct AllSettings {
+    /// Number of models explored.
+    pub cases: usize,
+    /// Number of explorations in parts.
+    pub in_parts: usize,
+}
+
+impl Visitor for AllSettings {
+    fn visit<A, C, H>(&mut self, case: Case, model: ActorModel<A, C, H>)
+    where
+        A: Actor<Msg: Ord + Send + Sync, Timer: Ord + Send + Sync, State: Send + Sync>
+            + Send
+            + Sync
+            + 'static,
+        A: Actor<Storage: Send + Sync, Random: Send + Sync>,
+        C: Send + Sync + 'static,
+        H: Clone + Debug + Hash + PartialEq + Send + Sync + 'static,
+    {
+        let system = Subject { system: &model, checks_properties: true };
+        self.cases += 1;
+        let naive = (case.count.0 <= NAIVE_MAX).then(|| survey(&system, steps(case)));
+        let mut first: Option<Survey> = naive.clone();
+        let mut compare = |report: &Report<_>, setting: Setting| {
+            assert_counts(report, case, setting);
+            let survey = reported(report);
+            assert_eq!(first.get_or_insert_with(|| survey.clone()), &survey, "{case:?}: {setting:?}");
+        };
+        for setting in settings(case.count.0) {
+            compare(&configure(&system, case, setting).run().expect("an exploration"), setting);
+        }
+        if case.count.0 <= EVERY_MAX {
+            for mode in [Mode::Exact, fingerprints(3)] {
+                compare(&in_parts(&system, case, mode), Setting { mode, threads: 0 });
+                self.in_parts += 1;
+            }
+        }
+        if let Some(mut naive) = naive {
+            // stateright does not check the states at the limit.
+            naive.found.retain(|_, &mut setting| steps(case).is_none_or(|bound| setting < bound as usize));
+            let found = found_by_stateright(Complete(model), case.within);
+            assert!(found.keys().eq(naive.found.keys()), "{case:?}: {found:?}");
+            // stateright reports the last path that it finds, which may be longer.
+            let longer = found.values().zip(naive.found.values()).all(|(last, shortest)| last >= shortest);
+            assert!(longer, "{case:?}: {found:?}");
+        }
+    }
+}
+
+/// Explores each model in one configuration, and prints the time and memory.
+pub struct OneSetting(pub Setting);
+
+impl Visitor for OneSetting {
+    fn visit<A, C, H>(&mut self, case: Case, model: ActorModel<A, C, H>)
+    where
+        A: Actor<Msg: Ord + Send + Sync, Timer: Ord + Send + Sync, State: Send + Sync>
+            + Send
+            + Sync
+            + 'static,
+        A: Actor<Storage: Send + Sync, Random: Send + Sync>,
+        C: Send + Sync + 'static,
+        H: Clone + Debug + Hash + PartialEq + Send + Sync + 'static,
+    {
+        // Only counts are compared, and none of these models has a boundary.
+        let system = Subject { system: &model, checks_properties: false };
+        let report = configure(&system, case, self.0).run().expect("an exploration");
+        assert_counts(&report, case, self.0);
+        let progress = &report.progress;
+        println!(
+            "{case:?}, {:?}: {:.1} s, {} states/s, {} MB in tables",
+            self.0,
+            progress.elapsed.as_secs_f64(),
+            progress.rate(),
+            report.peak_bytes / 1_000_000
+        );
+    }
+}

@@ -16,8 +16,6 @@ use proptest::prelude::TestCaseError;
 use proptest::{prop_assert, prop_assert_eq};
 use raftlab_explorer::{Explorer, Limit, Mode, Report, Spill, explore};
 
-/// Number of random systems. A tenth of them is explored unless `RAFTLAB_TENTH` is `all`.
-const SYSTEMS: u32 = 1_000;
 /// One in this many systems is also explored in parts, with checkpoints.
 const IN_PARTS: u32 = 4;
 
@@ -53,11 +51,20 @@ fn sums(survey: &Survey) -> (u64, u64) {
 }
 
 #[test]
-fn random_systems_match_a_naive_search_in_every_configuration() {
-    let directory = std::env::temp_dir().join(format!("raftlab-explorer-{}", std::process::id()));
+fn random_systems_match_a_naive_search_in_some_cases() {
+    compare_random_systems(100);
+}
+
+#[test]
+#[ignore = "takes minutes"]
+fn random_systems_match_a_naive_search_in_all_cases() {
+    compare_random_systems(1_000);
+}
+
+/// Explores this many random systems in every configuration.
+fn compare_random_systems(systems: u32) {
+    let directory = std::env::temp_dir().join(format!("raftlab-explorer-{}-{systems}", std::process::id()));
     let (explored, resumed) = (Cell::new(0), Cell::new(0));
-    let is_everything = std::env::var("RAFTLAB_TENTH").is_ok_and(|tenth| tenth == "all");
-    let systems = if is_everything { SYSTEMS } else { SYSTEMS / 10 };
     for_each_system(systems, |system| {
         let model = system.model();
         let expected = survey(&model, None);

@@ -161,7 +161,8 @@ fn a_step_that_violates_a_property_is_marked() {
         gallery::all().find(|counterexample| counterexample.property == "matchIndex monotone");
     let (story, why) = stories::broken(counterexample.expect("the gallery has one").name, 1);
     let violates = "violates `matchIndex monotone`";
-    for (format, times) in [(Format::Text, 1), (Format::Svg, 1), (Format::Json, 1)] {
+    // An event has it twice: as a reason, and in the step's lines from the trace.
+    for (format, times) in [(Format::Text, 1), (Format::Svg, 1), (Format::Json, 2)] {
         let drawn = render(&story, &Options { why: why.clone(), width: 500, ..Options::default() }, format);
         assert_eq!(drawn.matches(violates).count(), times, "{format}\n{drawn}");
     }

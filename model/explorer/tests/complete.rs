@@ -133,8 +133,10 @@ fn wrapper_preserves_steps_and_diagrams() {
     let (plain, complete) = (model.init_states().remove(0), wrapped.init_states().remove(0));
     assert_eq!(complete.0, plain);
     assert_eq!(format!("{complete:?}"), format!("{plain:?}"));
-    let (action, next) = wrapped.next_steps(&complete).remove(0);
-    assert_eq!(model.next_steps(&plain), [(action.clone(), next.0)]);
+    let mut steps: Vec<_> =
+        wrapped.next_steps(&complete).into_iter().map(|(action, next)| (action, next.0)).collect();
+    assert_eq!(model.next_steps(&plain), steps);
+    let (action, _) = steps.remove(0);
     assert_eq!(wrapped.format_action(&action), model.format_action(&action));
     assert_eq!(wrapped.format_step(&complete, action.clone()), model.format_step(&plain, action.clone()));
     let path = Path::from_actions(&model, plain, [&action]).expect("a path");

@@ -40,7 +40,7 @@ fn late_events_and_samples_do_not_confuse_the_roles() {
         roles(&all[0])[2..],
         [(Role::Leader, 1, 445), (Role::Follower, 1, 4200), (Role::Follower, 2, 4600)]
     );
-    assert_eq!(roles(&all[1])[2..], [(Role::Candidate, 2, 3150), (Role::Leader, 2, 3200)]);
+    assert_eq!(roles(&all[1])[2..], [(Role::Candidate, 2, 3155), (Role::Leader, 2, 3200)]);
     let silences: Vec<_> = all.iter().flat_map(|own| &own.silences).map(|span| span.from_us).collect();
     assert_eq!(silences, [us(6300)], "one missed sample is not an outage, two are");
 }

@@ -218,8 +218,7 @@ impl Sources<'_> {
     fn rerun(&self) -> Vec<String> {
         let start = self.run.document.as_ref().map_or("lab up".into(), |document| {
             // A line break in the file must not become a second command.
-            let command = document.command.replace(char::is_control, " ");
-            if command.contains("--seed") { command } else { format!("{command} --seed {}", document.seed) }
+            run::seed::with_seed(&document.command.replace(char::is_control, " "), document.seed)
         });
         vec![start, format!("lab report {}", self.dir.display())]
     }

@@ -10,6 +10,7 @@ use raftlab_units::format::{float, grouped};
 use super::Sources;
 use super::configurations::Configuration;
 use super::failovers::Failover;
+use crate::run::seed::with_seed;
 use raftlab_judge::history::Outcome;
 use raftlab_judge::journals::{Commit, Events, Figures};
 
@@ -35,9 +36,8 @@ pub fn draw(sources: &Sources) -> String {
 fn head(sources: &Sources) -> String {
     let document = sources.run.document.as_ref();
     let script = document.and_then(|own| own.script.clone()).unwrap_or_default();
-    let seed = document.map(|own| own.seed).map_or(String::new(), |seed| format!(" --seed {seed}"));
-    let command = document.map_or("", |own| own.command.as_str());
-    format!("{script}\n>> {command}{seed}\n")
+    let command = document.map(|own| with_seed(&own.command, own.seed)).unwrap_or_default();
+    format!("{script}\n>> {command}\n")
 }
 
 fn section(text: &mut String, title: &str, body: &str) {

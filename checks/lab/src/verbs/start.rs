@@ -21,7 +21,7 @@ use crate::cluster::recording::{JOURNALS, Samples, Settings};
 use crate::play::end::Ended;
 use crate::run::files::DELETED;
 use crate::run::narrator::Where;
-use crate::run::seed::draw_seed;
+use crate::run::seed::{draw_seed, with_seed};
 use crate::scenario::Scenario;
 
 /// Total size of a run's journals in bytes above which they are compressed. A report has every event only if the journals
@@ -116,7 +116,7 @@ impl Start {
         let seed =
             common.seed.unwrap_or_else(|| if on.launcher().is_deterministic() { 1 } else { draw_seed() });
         let command = command + &typed(options);
-        let rerun = format!("{command} --seed {seed}");
+        let rerun = with_seed(&command, seed);
         flags.extend(options.flags.iter().cloned());
         let greeting = if scenario.is_some() { where_it_is } else { first_steps };
         let shows_violation = scenario.as_ref().is_some_and(|scenario| !scenario.violations().is_empty());

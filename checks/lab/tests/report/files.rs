@@ -315,6 +315,15 @@ fn heal_ends_no_crash() {
 }
 
 #[test]
+fn the_seed_is_not_passed_to_the_servers() {
+    let dir = short().write("server-flags");
+    let text = read(&dir, "run.json").replace("lab up --nodes 3", "lab up -- --pre-vote=false");
+    fs::write(dir.join("run.json"), text).expect("a file can be written");
+    report(&dir);
+    assert_eq!(json(&read(&dir, "report.json"))["rerun"][0], "lab up --seed 7 -- --pre-vote=false");
+}
+
+#[test]
 fn a_line_break_in_the_command_line_does_not_add_a_command() {
     let dir = short().write("script-lines");
     let text = read(&dir, "run.json").replace("lab up --nodes 3", "lab up --nodes 3\\necho evil");

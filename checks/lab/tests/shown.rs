@@ -210,3 +210,12 @@ fn the_table_of_weakenings_is_complete_and_correct(share: Share) {
     }
 }
 long_test!(the_table_of_weakenings_is_complete_and_correct);
+
+/// The second run replaces a disk. The bug shows in neither run.
+#[test]
+fn a_host_bug_is_not_blamed_for_a_lost_disk() {
+    let arguments = ["random", "--without", "vote-check-with-grant", "--seeds", "2", "--seed", "1"];
+    let output = crate::lab().args(arguments).output().expect("lab runs");
+    let output = String::from_utf8_lossy(&output.stdout);
+    assert!(output.contains("0 of 1 "), "{output}");
+}

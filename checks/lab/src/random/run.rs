@@ -85,6 +85,9 @@ pub fn run(plan: &Plan, weakening: Option<Weakening>, is_recorded: bool) -> Outc
     let incarnations = Incarnations::default();
     let observer: Box<dyn WorldObserver> =
         if is_recorded { Box::new(Recorders::new(&incarnations)) } else { Box::new(NoObserver) };
+    // A host with a bug has no guard against lost data, so a loss would violate a property whatever the bug is.
+    let has_guard = !matches!(weakening, Some(Weakening::HostBug(_)));
+    let plan = &Plan { loss: plan.loss.filter(|_| has_guard), ..plan.clone() };
     let mut run = Run::new(plan, weakening, observer, incarnations.clone());
     let ended = raftlab_model::catch_panic(|| run.run());
     let panicked = ended.as_ref().err().map(|panic| panic_message(&**panic));

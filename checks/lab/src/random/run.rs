@@ -6,7 +6,7 @@ mod replacement;
 use std::collections::{BTreeMap, BTreeSet};
 
 use raftlab_core::{Index, Membership, NodeId, Span, Time};
-use raftlab_model::{Weakening, panic_message};
+use raftlab_model::{HostBug, Weakening, panic_message};
 use raftlab_node::chaos::FaultCount;
 use raftlab_node::journal::Record;
 use raftlab_node::kv::Operation as Command;
@@ -85,9 +85,11 @@ pub fn run(plan: &Plan, weakening: Option<Weakening>, is_recorded: bool) -> Outc
     let incarnations = Incarnations::default();
     let observer: Box<dyn WorldObserver> =
         if is_recorded { Box::new(Recorders::new(&incarnations)) } else { Box::new(NoObserver) };
-    // A host with a bug has no guard against lost data, so a loss would violate a property whatever the bug is.
-    let has_guard = !matches!(weakening, Some(Weakening::HostBug(_)));
-    let plan = &Plan { loss: plan.loss.filter(|_| has_guard), ..plan.clone() };
+    // A host with a bug has no guard against lost data, so a loss would violate a property whatever the bug is. Only one
+    // bug is about such a loss.
+    let is_unrelated =
+        matches!(weakening, Some(Weakening::HostBug(bug)) if bug != HostBug::WipedServerReturns);
+    let plan = &Plan { loss: plan.loss.filter(|_| !is_unrelated), ..plan.clone() };
     let mut run = Run::new(plan, weakening, observer, incarnations.clone());
     let ended = raftlab_model::catch_panic(|| run.run());
     let panicked = ended.as_ref().err().map(|panic| panic_message(&**panic));

@@ -24,7 +24,7 @@ pub struct LoggedWrite {
     pub between_us: (u64, u64),
 }
 
-/// What makes two writes look the same in a log: key, new value, and whether they are conditional.
+/// Key, new value, and whether the write is conditional. A log cannot distinguish writes with equal signatures.
 type Signature<'a> = (&'a str, Option<&'a str>, bool);
 
 impl LoggedWrite {

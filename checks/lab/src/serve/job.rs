@@ -26,7 +26,7 @@ pub const VERB: &str = "serve-job";
 /// Maximum memory and temporary files of a session, in bytes.
 const SESSION_BYTES_MAX: u64 = 256 << 20;
 
-/// The same for a search. Besides its tables, it has the states of the servers.
+/// Maximum memory and temporary files of a search, in bytes: its tables, and the states of the servers.
 const SEARCH_BYTES_MAX: u64 = SESSION_BYTES_MAX + 2 * search::BYTES_MAX;
 
 /// Time between two measurements of the memory.
@@ -54,7 +54,7 @@ pub(super) struct Worker {
     stdin: Option<ChildStdin>,
 }
 
-/// Does a job as soon as a slot is free, and returns its result as JSON. The web server drops this future when the client
+/// Runs a job as soon as a slot is free, and returns its result as JSON. The web server drops this future when the client
 /// closes the connection, which ends the job.
 pub(super) async fn run(slots: &Slots, job: &Job) -> Result<(Vec<u8>, Worker), Refused> {
     let _slot = slots.acquire().await;
@@ -102,7 +102,7 @@ impl Drop for Worker {
     }
 }
 
-/// Does the job on stdin, as the process that the web server has started.
+/// Entry point of the worker process. Reads a job from stdin and runs it.
 pub fn main() -> ExitCode {
     let job = io::stdin().lines().next().and_then(|line| serde_json::from_str(&line.ok()?).ok());
     let Some(job) = job else { return exit::USAGE.into() };

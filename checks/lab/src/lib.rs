@@ -1,4 +1,4 @@
-//! The program `lab`: runs clusters, injects faults into them, and judges what they recorded.
+//! The program `raftlab`: runs clusters, injects faults into them, and judges what they recorded.
 //!
 //! | module | subject |
 //! |---|---|

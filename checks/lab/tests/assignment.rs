@@ -1,4 +1,4 @@
-//! `lab assignment`.
+//! `raftlab assignment`.
 
 use std::fs;
 use std::path::Path;

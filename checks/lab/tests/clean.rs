@@ -1,4 +1,4 @@
-//! `lab clean`.
+//! `raftlab clean`.
 
 use std::fs;
 use std::os::unix::fs::symlink;

@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use raftlab_lab::verbs::control::{RunStatus, ServerStatus, connect, listen};
-use raftlab_lab::verbs::status;
+use raftlab_lab::verbs::control::{Connection, Reply, RunStatus, ServerStatus, listen};
+use raftlab_lab::verbs::live;
 
 #[test]
 fn a_socket_works_in_a_directory_with_a_very_long_name() {
@@ -11,13 +11,13 @@ fn a_socket_works_in_a_directory_with_a_very_long_name() {
     let dir = std::env::temp_dir().join(format!("raftlab-{}-{}", "long".repeat(40), std::process::id()));
     fs::create_dir_all(&dir).unwrap();
     runtime.block_on(async {
-        assert!(connect(&dir).await.is_err());
-        let listener = listen(&dir).await.unwrap();
-        connect(&dir).await.unwrap();
-        assert!(listen(&dir).await.unwrap_err().message.contains("already running here"));
+        assert!(Connection::open(Some(&dir)).is_err());
+        let listener = listen(&dir).unwrap();
+        Connection::open(Some(&dir)).unwrap();
+        assert!(listen(&dir).unwrap_err().message.contains("already running here"));
         drop(listener);
         // A run that was killed leaves its socket behind.
-        listen(&dir).await.unwrap();
+        listen(&dir).unwrap();
     });
     fs::remove_dir_all(&dir).unwrap();
 }
@@ -31,10 +31,9 @@ fn the_status_fits_into_80_columns() {
         role: "follower in term 1234".into(),
         commit: Some(123_456),
         faults: Vec::new(),
-        fired: Vec::new(),
     };
     let status =
         RunStatus { dir: "runs/latest".into(), servers: vec![server], done: 5, declared: Vec::new() };
-    let text = status::text(&status);
+    let text = live::text(&Reply::Status(Box::new(status)));
     assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
 }

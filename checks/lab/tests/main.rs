@@ -1,4 +1,4 @@
-//! Integration tests of `lab`. Tests of live clusters are in `live/main.rs`, a program of its own.
+//! Integration tests of `raftlab`. Tests of live clusters are in `live/main.rs`, a program of its own.
 
 mod assignment;
 mod clean;
@@ -31,9 +31,9 @@ fn repository() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
 }
 
-/// Returns the command `lab`, run in a temporary directory, where it may write files.
+/// Returns the command `raftlab`, run in a temporary directory, where it may write files.
 fn lab() -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_lab"));
+    let mut command = Command::new(env!("CARGO_BIN_EXE_raftlab"));
     command.current_dir(env!("CARGO_TARGET_TMPDIR"));
     command
 }

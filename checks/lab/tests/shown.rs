@@ -137,7 +137,7 @@ fn captured_runs_can_be_repeated() {
     let output = crate::lab()
         .args(["run", "all", "--capture"])
         .arg(&to)
-        .arg("--out")
+        .arg("--dir")
         .arg(&runs)
         .output()
         .expect("lab runs");

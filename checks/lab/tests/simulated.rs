@@ -1,4 +1,4 @@
-//! `lab run`, `random`, `compare` and `drill` in the simulator.
+//! `raftlab run`, `random`, `compare` and `drill` in the simulator.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -211,7 +211,9 @@ fn output_fits_80_columns() {
     let dirs = ["run", "compared", "drilled"].map(|name| dir(&format!("narrow-{name}")));
     let [run, compared, drilled] = dirs.each_ref().map(|dir| dir.to_str().unwrap());
     for arguments in [
-        &["list"][..],
+        &["run"][..],
+        &["--help"],
+        &["do", "--help"],
         &["run", "truncated", "--dir", run],
         &["report", run],
         &["diagnose", run],
@@ -237,7 +239,7 @@ fn a_drill_does_not_reveal_the_fault() {
     let text = all_output(&output);
     assert_eq!(output.status.code(), Some(0), "{text}");
     assert!(
-        text.contains("lab diagnose") && !text.contains("minority") && !text.contains("leader-cut-off"),
+        text.contains("raftlab diagnose") && !text.contains("minority") && !text.contains("leader-cut-off"),
         "{text}"
     );
     let diagnosed = lab(&["diagnose", files.to_str().unwrap()]);
@@ -265,7 +267,7 @@ fn every_drill_is_diagnosed_from_metrics_and_logs_alone() {
             let line = text.lines().find_map(|line| line.strip_prefix(word));
             line.unwrap_or_else(|| panic!("{word}: {text}")).split(' ').next().unwrap()
         };
-        let (cause, scenario) = (answer("cause   "), answer("was     lab run "));
+        let (cause, scenario) = (answer("cause   "), answer("was     raftlab run "));
         for entry in std::fs::read_dir(&files).unwrap() {
             let path = entry.unwrap().path();
             let name = path.file_name().unwrap().to_str().unwrap();
@@ -332,7 +334,7 @@ fn failed_expectations_show_the_cluster_state() {
         assert_eq!(exit, Some(20), "{lines}: {text}");
         assert!(text.contains(&format!("`expect {what}` was not true after")), "{text}");
         assert!(text.contains("leader in term") || lines.contains("kill"), "no cluster state: {text}");
-        assert!(text.contains("rerun   lab run "), "{text}");
+        assert!(text.contains("rerun   raftlab run "), "{text}");
     }
     let (exit, text) =
         run_lines("reads", "get x as read\nexpect read reads 1 within 1s\nexpect x = 1 on all within 1s");

@@ -118,7 +118,7 @@ fn caught<'a>(findings: impl Iterator<Item = &'a Finding>) -> BTreeSet<&'a str> 
 
 /// Runs `lab random` on these mutants. Returns the outcome for each of them, by name.
 fn random(mutants: &[&Mutant], dir: &Path, threads: usize) -> Result<BTreeMap<String, Outcome>> {
-    let program = copy::build(dir, "raftlab-lab", "lab")?;
+    let program = copy::build(dir, "raftlab-lab", "raftlab")?;
     let build = fingerprint(&program)?;
     let mut seeds: Journal<Seed> = Journal::open(&dir.join("seeds.jsonl"), build)?;
     let open = (1..=lab::SEEDS).filter(|number| seeds.results().all(|seed| seed.number != *number)).collect();

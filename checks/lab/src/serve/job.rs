@@ -72,7 +72,7 @@ async fn ask(job: &Job, scratch: &Path) -> io::Result<(Vec<u8>, Worker)> {
     let own = PathBuf::from("/proc/self/exe");
     let mut command = Command::new(if own.exists() { own } else { std::env::current_exe()? });
     command
-        .arg0("lab")
+        .arg0("raftlab")
         .arg(VERB)
         .current_dir(scratch)
         .env("TMPDIR", scratch)

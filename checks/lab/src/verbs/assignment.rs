@@ -1,6 +1,6 @@
-//! `lab assignment DIR`: a learner's hand-in. One page shows each guarantee of Raft at work, with the evidence of a run.
+//! `raftlab assignment DIR`: a learner's hand-in. One page shows each guarantee of Raft at work, with the evidence of a run.
 //!
-//! The runs are simulated, so a teacher can repeat them: `lab assignment DIR --check` compares the results.
+//! The runs are simulated, so a teacher can repeat them: `raftlab assignment DIR --check` compares the results.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -20,7 +20,7 @@ use super::{run, supervise};
 use crate::cluster::recording::JOURNALS;
 use crate::run::files::{RunDocument, ScenarioDocument};
 
-/// Arguments of `lab assignment`, which writes a learner's hand-in, or checks one.
+/// Arguments of `raftlab assignment`, which writes a learner's hand-in, or checks one.
 #[derive(Clone, Debug, Args)]
 pub struct AssignmentArgs {
     /// Directory for the page and its runs, new or empty
@@ -307,7 +307,7 @@ fn draw(dir: &Path, on: &[On]) -> Result<String, Failure> {
             .to_string(),
         match on {
             [On::Sim] => {
-                format!("To check this page, repeat its {} runs: `lab assignment DIR --check`", runs.len())
+                format!("To check this page, repeat its {} runs: `raftlab assignment DIR --check`", runs.len())
             }
             _ => "Real systems run in real time, so every run is different.".to_string(),
         },

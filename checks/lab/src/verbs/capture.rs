@@ -1,4 +1,4 @@
-//! `lab run all --capture DIR`: saves the evidence of all scenarios in the simulator, as text. The same program
+//! `raftlab run all --capture DIR`: saves the evidence of all scenarios in the simulator, as text. The same program
 //! always writes the same bytes, so every change of behaviour shows in these files.
 
 use std::fmt::Write as _;
@@ -27,7 +27,7 @@ const WITH_PAGE: [&str; 3] = ["truncated", "survives", "lease"];
 /// If other options contradict `--capture`, or a file cannot be written.
 pub fn all(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
     if args.scenario.as_deref() != Some("all") || !args.on.launcher().is_deterministic() {
-        let says = "`--capture` works only with `all`, in the simulator: lab run all --capture DIR";
+        let says = "`--capture` works only with `all`, in the simulator: raftlab run all --capture DIR";
         return Err(Failure::usage(says));
     }
     if common.seed.is_some() {
@@ -84,7 +84,7 @@ fn index(rows: &str) -> String {
          events, every configuration with its quorum, the terms of each server, its log before and after, the matchIndex\n\
          behind each commitIndex, the applied entries, the faults with their counts, the responses to clients, and the\n\
          verdicts. One command writes all of it, and a test repeats it and compares:\n\n\
-         ```sh\ncargo run --release --bin lab -- run all --capture checks/evidence\n```\n\n\
+         ```sh\ncargo run --release --bin raftlab -- run all --capture checks/evidence\n```\n\n\
          | scenario | | evidence | verdict |\n|---|---|---|---|\n{rows}"
     )
 }

@@ -1,4 +1,4 @@
-//! `lab clean`: deletes old runs.
+//! `raftlab clean`: deletes old runs.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;
@@ -10,7 +10,7 @@ use raftlab_check::failure::Failure;
 use raftlab_check::verdict::exit;
 use rustix::process::{Pid, test_kill_process};
 
-/// Arguments of `lab clean`.
+/// Arguments of `raftlab clean`.
 #[derive(Clone, Debug, Args)]
 pub struct CleanArgs {
     /// Number of runs to keep, the newest ones
@@ -67,7 +67,7 @@ fn process(run: &Path) -> Option<Pid> {
     (is_number(date, 8) && is_number(time, 6)).then(|| Pid::from_raw(id)).flatten()
 }
 
-/// Returns whether `lab drill` wrote this directory. It has no verdict file, which would give away the answer.
+/// Returns whether `raftlab drill` wrote this directory. It has no verdict file, which would give away the answer.
 fn is_drill(run: &Path) -> bool {
     run.file_name().is_some_and(|name| name.to_string_lossy().contains("-drill"))
 }

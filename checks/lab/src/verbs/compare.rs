@@ -1,4 +1,4 @@
-//! `lab compare`: two runs with the same seed and different settings, side by side.
+//! `raftlab compare`: two runs with the same seed and different settings, side by side.
 
 mod figures;
 
@@ -17,7 +17,7 @@ use super::{run, start, supervise};
 use crate::scenario::library;
 use figures::{Figure, capitalized};
 
-/// Output of `lab compare` as JSON.
+/// Output of `raftlab compare` as JSON.
 #[derive(Serialize)]
 struct Document<'a> {
     schema: &'static str,
@@ -58,14 +58,14 @@ pub fn compare(args: &CompareArgs, common: &Common, console: &Console) -> Result
     let other = args.other.as_deref().unwrap_or(&args.scenario);
     if other == args.scenario && args.set == args.vs {
         let says = "the two runs would be the same: give another scenario, or a difference, as in \
-                    `lab compare rejoin --set pre-vote=off --vs pre-vote=on`";
+                    `raftlab compare rejoin --set pre-vote=off --vs pre-vote=on`";
         return Err(Failure::usage(says));
     }
     // Mistakes are reported before a directory is created.
     run::scenario(&args.scenario, &args.set)?;
     run::scenario(other, &args.vs)?;
     let seed = common.seed.unwrap_or(1);
-    let parent = start::directory(args.dir.as_deref().or(common.out.as_deref()), "compare")?;
+    let parent = start::directory(common.out.as_deref(), "compare")?;
     let side =
         |name: &str, set: &[String], dir: &str| run(name, set, &parent.join(dir), args.on, seed, common);
     let interrupted = supervise::interrupted()?;
@@ -110,7 +110,7 @@ pub fn compare(args: &CompareArgs, common: &Common, console: &Console) -> Result
         std::fs::write(&page, overview::page(&title, &[conclusion], &parts))
             .map_err(|error| Failure::at(&page, &error))?;
         console.print(&fit(&format!(
-            "page    {}\nrerun   lab compare {}{second}{}{}{on} --seed {seed}\n",
+            "page    {}\nrerun   raftlab compare {}{second}{}{}{on} --seed {seed}\n",
             page.display(),
             args.scenario,
             set("set", &args.set),

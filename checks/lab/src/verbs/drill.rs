@@ -1,4 +1,4 @@
-//! `lab drill`: incidents as they reach an engineer on call, with metrics and logs alone. The injected faults are not shown.
+//! `raftlab drill`: incidents as they reach an engineer on call, with metrics and logs alone. The injected faults are not shown.
 
 mod real;
 
@@ -15,13 +15,13 @@ use super::{run, start};
 use crate::run::seed::draw_seed;
 use crate::scenario::library;
 
-/// A practice incident. Its number in the list of `lab drill` does not reveal the cause.
+/// A practice incident. Its number in the list of `raftlab drill` does not reveal the cause.
 struct Drill {
     /// Message that reports the incident to the engineer on call.
     page: &'static str,
     /// Scenario that causes it.
     scenario: &'static str,
-    /// Cause, as `lab diagnose` names it.
+    /// Cause, as `raftlab diagnose` names it.
     cause: &'static str,
 }
 
@@ -87,13 +87,13 @@ pub fn drill(args: &DrillArgs, common: &Common, console: &Console) -> Result<u8,
         for (number, drill) in (1..).zip(DRILLS) {
             console.print(&fit(&format!("{number}  {}\n", drill.page)));
         }
-        console.print("begin   lab drill 1\n");
+        console.print("begin   raftlab drill 1\n");
         return Ok(exit::OK);
     };
     let drill = number.checked_sub(1).and_then(|at| DRILLS.get(at)).ok_or_else(|| {
         Failure::usage(format!("there is no drill {number}: they are numbered from 1 to {}", DRILLS.len()))
     })?;
-    let dir = start::directory(args.dir.as_deref().or(common.out.as_deref()), "drill")?;
+    let dir = start::directory(common.out.as_deref(), "drill")?;
     let seed = begin(drill, &dir, common)?;
     console.print(&fit(&format!("page    {}\n", drill.page)));
     let files = "samples.jsonl: status and metrics, every 200 ms · events.jsonl, n*.log: server logs · \
@@ -102,12 +102,12 @@ pub fn drill(args: &DrillArgs, common: &Common, console: &Console) -> Result<u8,
     if args.answer {
         let about = wrap_paragraphs(&library::find(drill.scenario)?.about, 8);
         console.print(&format!(
-            "cause   {}\nwas     lab run {} --seed {seed}\n        {about}\n",
+            "cause   {}\nwas     raftlab run {} --seed {seed}\n        {about}\n",
             drill.cause, drill.scenario
         ));
     } else {
         console.print(&format!(
-            "ask     lab diagnose {}\nanswer  lab drill {number} --seed {seed} --answer\n",
+            "ask     raftlab diagnose {}\nanswer  raftlab drill {number} --seed {seed} --answer\n",
             dir.display()
         ));
     }

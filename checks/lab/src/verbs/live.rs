@@ -1,42 +1,42 @@
-//! The verbs of `lab` that start a cluster of processes, and those that control one that is running.
+//! The commands that start a cluster of processes, and those that control one that is running.
+
+use std::ffi::OsString;
+use std::fmt::Write as _;
 
 use raftlab_check::cli::{Common, WriteOut};
 use raftlab_check::console::{Console, fit};
 use raftlab_check::failure::Failure;
-use raftlab_check::nearest::unknown;
 use raftlab_check::verdict::exit;
+use raftlab_core::NodeId;
 use raftlab_judge::journals::{self, Options};
+use raftlab_node::chaos::FaultCount;
 use raftlab_node::journal;
 
-use super::cli::{ChaosArgs, LoadArgs, On, ReportArgs, UpArgs, Which};
-use super::control::{Conversation, Reply, Request, find};
+use super::cli::{On, ReportArgs, UpArgs};
+use super::control::{Connection, Reply, RunStatus, STATUS, ServerStatus};
 use super::start::Start;
-use super::status;
 use crate::random::RandomArgs;
 use crate::report;
 use crate::report::judgements;
 use crate::run::seed::draw_seed;
-use crate::scenario::{self, Command, Group, Load, VERBS, Verb, library};
+use crate::scenario::{self, Command, Fault, Load, Member, Target};
 
-/// `lab up`: starts a cluster that runs until `lab down`.
+/// `raftlab up`: starts a cluster that runs until `raftlab down`.
 ///
 /// # Errors
 ///
 /// If the cluster does not start, or a file cannot be written.
 pub fn up(args: &UpArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    if let Some(Ok((dir, _))) = runtime.ok().map(|runtime| runtime.block_on(find(None)))
-        && args.run.dir.is_none()
-    {
+    if let (None, Ok(Connection { dir, .. })) = (&common.out, Connection::open(None)) {
         let message = format!(
-            "a cluster is already running in {}: stop it with `lab down`, or start this one with --dir DIR",
+            "a cluster is already running in {}: stop it with `raftlab down`, or start this one with --dir DIR",
             dir.display()
         );
         return Err(Failure::data(message));
     }
     let start = Start {
         on: On::Udp,
-        command: format!("lab up --nodes {}", args.nodes),
+        command: format!("raftlab up --nodes {}", args.nodes),
         name: "up".into(),
         initial_voters: args.nodes,
         flags: Vec::new(),
@@ -46,7 +46,7 @@ pub fn up(args: &UpArgs, common: &Common, console: &Console) -> Result<u8, Failu
     start.run(&args.run, common, console)
 }
 
-/// `lab random --on WHERE`: random faults under load, on real processes.
+/// `raftlab random --on WHERE`: random faults under load, on real processes.
 ///
 /// # Errors
 ///
@@ -56,76 +56,12 @@ pub fn soak(args: &RandomArgs, common: &Common, console: &Console) -> Result<u8,
     let seed = common.seed.unwrap_or_else(draw_seed);
     let load = Load { clients: 8, keys: 64, rate: Some(200), ..Load::default() };
     let scenario = scenario::soak(seed, *lasts, *nodes, load);
-    let command = format!("lab random --on {on} --for {} --nodes {nodes}", scenario::Time(*lasts));
+    let command = format!("raftlab random --on {on} --for {} --nodes {nodes}", scenario::Time(*lasts));
     let common = Common { seed: Some(seed), ..common.clone() };
     Start::scenario(*on, command, scenario)?.run(run, &common, console)
 }
 
-/// `lab list`: prints the built-in scenarios.
-///
-/// # Errors
-///
-/// If one cannot be parsed, which a test rules out.
-pub fn list(console: &Console) -> Result<u8, Failure> {
-    let width = library::SCENARIOS.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
-    for (name, _) in library::SCENARIOS {
-        let scenario = library::find(name)?;
-        console.print(&fit(&format!("{name:width$}  {}\n", scenario.title())));
-    }
-    Ok(exit::OK)
-}
-
-/// `lab chaos`: injects or repairs a fault.
-///
-/// # Errors
-///
-/// If the command cannot be parsed (exit code 2), no cluster is running (69), or the fault is not possible.
-pub fn chaos(args: &ChaosArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
-    if args.words == ["status"] {
-        return talk(&args.which, &Request::Status, common, console);
-    }
-    if args.words[0] == "status" || args.words.iter().any(|word| word == "--dir") {
-        return Err(Failure::usage("options must come first, as in `lab chaos --dir DIR status`"));
-    }
-    let command = command(&args.words.join(" "), Group::Fault, "lab chaos")?;
-    talk(&args.which, &Request::Execute(command), common, console)
-}
-
-/// `lab add`, `lab remove`, `lab grow` and `lab move-leader`: change the membership or the leader.
-///
-/// # Errors
-///
-/// If the command cannot be parsed (exit code 2), no cluster is running (69), or the change is not possible.
-pub fn member(
-    verb: &str,
-    what: &str,
-    which: &Which,
-    common: &Common,
-    console: &Console,
-) -> Result<u8, Failure> {
-    let command = command(&format!("{verb} {what}"), Group::Member, "lab")?;
-    talk(which, &Request::Execute(command), common, console)
-}
-
-/// `lab load`: starts clients, and prints their results every second.
-///
-/// # Errors
-///
-/// If no cluster is running, or clients are already working.
-pub fn load(args: &LoadArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
-    talk(&args.which, &Request::Load(args.load()), common, console)
-}
-
-/// `lab down`: ends the running cluster, and prints the verdict of its run.
-///
-/// # Errors
-///
-/// If no cluster is running.
-pub fn down(which: &Which, common: &Common, console: &Console) -> Result<u8, Failure> {
-    talk(which, &Request::Down, common, console)
-}
-
-/// `lab report`: checks a run again, and rewrites its report.
+/// `raftlab report`: checks a run again, and rewrites its report.
 ///
 /// # Errors
 ///
@@ -150,54 +86,52 @@ pub fn report(ReportArgs { dir, killed }: &ReportArgs, console: &Console) -> Res
     Ok(exit)
 }
 
-/// Parses `line` as a scenario command. Fails if its first word is not one of the commands in `group`.
-fn command(line: &str, group: Group, program: &str) -> Result<Command, Failure> {
-    let verb = line.split_whitespace().next().unwrap_or_default();
-    let names = VERBS.iter().filter(|verb| verb.group == group).map(|verb| verb.name);
-    if Verb::named(verb).is_none_or(|verb| verb.group != group) {
-        let names = names.chain(["status"]);
-        return Err(Failure::usage(unknown(&format!("verb of `{program}`"), verb, names)));
+/// `raftlab do`: carries out a line of a scenario on the running cluster.
+///
+/// # Errors
+///
+/// If the line cannot be parsed (exit code 2), no cluster is running (69), or the command is not possible.
+pub fn execute(line: &str, common: &Common, console: &Console) -> Result<u8, Failure> {
+    // A mistake is reported even if no cluster is running.
+    if let Err(mistake) = Command::parse_line(line) {
+        let hint =
+            if line.contains(" -") { "\nOptions come first: raftlab --dir DIR kill leader" } else { "" };
+        return Err(Failure::usage(mistake.message + hint));
     }
-    match Command::parse_line(line) {
-        Ok(Some(command)) => Ok(command),
-        Ok(None) => Err(Failure::usage("the command is empty")),
-        Err(mistake) => Err(Failure::usage(format!("`{line}`, at {}: {}", mistake.column, mistake.message))),
-    }
+    send(line, common, console)
 }
 
 /// Sends a request to the running cluster, and prints the replies.
-fn talk(which: &Which, request: &Request, common: &Common, console: &Console) -> Result<u8, Failure> {
-    let is_json = common.write_out == WriteOut::Json;
-    runtime()?.block_on(async {
-        let dir = which.dir.as_deref().or(common.out.as_deref());
-        let (_, connection) = find(dir).await?;
-        let mut conversation = Conversation::begin(connection, request).await?;
-        loop {
-            let reply = conversation.next().await?;
-            if is_json {
-                let json =
-                    serde_json::to_string(&reply).map_err(|error| Failure::internal(error.to_string()))?;
-                console.print(&format!("{json}\n"));
-            } else {
-                console.print(&text(&reply, common.quiet));
-            }
-            match reply {
-                Reply::Refused { exit, message } => return Err(Failure { exit, message }),
-                Reply::Ended(ended) => return Ok(ended.exit),
-                Reply::Done(_) | Reply::Status(_) => return Ok(exit::OK),
-                Reply::Second(_) => {}
-            }
+///
+/// # Errors
+///
+/// If no cluster is running (exit code 69), or it refuses the request.
+pub fn send(line: &str, common: &Common, console: &Console) -> Result<u8, Failure> {
+    let mut connection = Connection::open(common.out.as_deref())?;
+    let mut reply = connection.send(line)?;
+    loop {
+        console.print(&match &reply {
+            reply if common.write_out == WriteOut::Json => format!("{}\n", serde_json::json!(reply)),
+            Reply::Done { .. } if common.quiet => String::new(),
+            reply => text(reply),
+        });
+        match reply {
+            Reply::Second(_) => reply = connection.receive()?,
+            Reply::Refused { exit, message } => return Err(Failure { exit, message }),
+            Reply::Ended(ended) => return Ok(ended.exit),
+            _ => return Ok(exit::OK),
         }
-    })
+    }
 }
 
-/// Formats a reply for people. Errors are printed elsewhere.
-fn text(reply: &Reply, is_quiet: bool) -> String {
+/// Formats a reply for people. A refusal is printed elsewhere, as an error.
+pub fn text(reply: &Reply) -> String {
     match reply {
+        Reply::Done { command, leader } => describe(command, *leader) + "\n",
+        Reply::Response(response) => format!("{response}\n"),
         Reply::Second(second) => format!("{second}\n"),
-        Reply::Status(status) => status::text(status),
-        Reply::Done(_) if is_quiet => String::new(),
-        Reply::Done(text) => format!("done: {text}\n"),
+        Reply::Total(total) => format!("in all: {total}\n"),
+        Reply::Status(status) => fit(&status_text(status)),
         Reply::Refused { .. } => String::new(),
         Reply::Ended(ended) => {
             fit(&format!("report  {}\nVERDICT {}\n", ended.report.display(), ended.line()))
@@ -205,7 +139,56 @@ fn text(reply: &Reply, is_quiet: bool) -> String {
     }
 }
 
-fn runtime() -> Result<tokio::runtime::Runtime, Failure> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    runtime.map_err(|error| Failure::io(format!("cannot set up network connections: {error}")))
+/// Describes what a command has done, such as "killed n2 (the leader)".
+fn describe(command: &Command, leader: Option<NodeId>) -> String {
+    let done = |verb: &str, server: &Target| {
+        format!("{verb} {server}{}", if leader.is_some() { " (the leader)" } else { "" })
+    };
+    match command {
+        Command::Fault(Fault::Kill(server)) => done("killed", server),
+        Command::Fault(Fault::Stop(server)) => done("stopped", server),
+        Command::Fault(Fault::Isolate(server)) => done("isolated", server),
+        Command::Fault(Fault::Start(Some(server))) => format!("started {server}"),
+        Command::Fault(Fault::Start(None)) => "started all stopped servers".into(),
+        Command::Fault(Fault::Heal) => "healed all links, disks and clocks".into(),
+        Command::Member(Member::Add(server)) => format!("added {server} as a voter"),
+        Command::Member(Member::Remove(server)) => done("removed", server),
+        Command::Member(Member::MoveLeader(server)) => format!("{server} is the leader now"),
+        _ => {
+            format!("done: {command}")
+                + &leader.map_or(String::new(), |leader| format!(" (leader: {leader})"))
+        }
+    }
+}
+
+fn status_text(RunStatus { dir, servers, done, declared }: &RunStatus) -> String {
+    let mut text = format!("run  {}\n", dir.display());
+    for ServerStatus { server, http, pid, role, commit, faults } in servers {
+        let pid = pid.map_or("-".to_string(), |pid| pid.to_string());
+        let commit = commit.map_or("-".to_string(), |commit| commit.to_string());
+        let _ = writeln!(text, "  {server:3} {role:24} commit {commit:6} pid {pid:7}  http://{http}");
+        text.extend(faults.iter().map(|fault| format!("         {fault}\n")));
+    }
+    for FaultCount { fault, fired } in declared {
+        let _ = writeln!(text, "  injected: {fault}: took effect {fired} times");
+    }
+    text + &format!("clients: {done} successful operations\n")
+}
+
+/// Returns the arguments of `raftlab client`, with the addresses of the running cluster unless others are given.
+pub fn with_endpoints(mut arguments: Vec<OsString>) -> Vec<OsString> {
+    let is_given = |argument: &OsString| argument.to_string_lossy().starts_with("--endpoints");
+    if std::env::var_os("RAFTLAB_ENDPOINTS").is_none()
+        && !arguments.iter().any(is_given)
+        && let Some(endpoints) = endpoints()
+    {
+        arguments.insert(1, format!("--endpoints={endpoints}").into());
+    }
+    arguments
+}
+
+/// Returns the running cluster's addresses for clients, separated by commas.
+pub fn endpoints() -> Option<String> {
+    let Reply::Status(status) = Connection::open(None).ok()?.send(STATUS).ok()? else { return None };
+    Some(status.servers.iter().map(|server| server.http.to_string()).collect::<Vec<_>>().join(","))
 }

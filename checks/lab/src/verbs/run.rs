@@ -1,4 +1,4 @@
-//! `lab run`: runs one scenario or all of them, in the simulator or on processes.
+//! `raftlab run`: runs one scenario or all of them, in the simulator or on processes.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -9,7 +9,7 @@ use std::time::Instant;
 
 use clap::CommandFactory;
 use raftlab_check::cli::Common;
-use raftlab_check::console::{Console, wrap_words};
+use raftlab_check::console::{Console, fit, wrap_words};
 use raftlab_check::failure::Failure;
 use raftlab_check::nearest::unknown;
 use raftlab_check::overview::{self, Part};
@@ -38,7 +38,7 @@ const SERVERS_MAX: u64 = 9;
 pub fn run(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
     if args.jobs.is_some() && args.scenario.as_deref() != Some("all") {
         return Err(Failure::usage(
-            "`--jobs` is the number of scenarios that run at the same time: lab run all --jobs 2",
+            "`--jobs` is the number of scenarios that run at the same time: raftlab run all --jobs 2",
         ));
     }
     if args.check_determinism && !args.on.launcher().is_deterministic() {
@@ -48,8 +48,19 @@ pub fn run(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Fai
     }
     match args.scenario.as_deref() {
         Some("all") => all(args, common, console),
-        scenario => start(scenario.unwrap_or_default(), args)?.run(&args.run, common, console),
+        Some(scenario) => start(scenario, args)?.run(&args.run, common, console),
+        None => list(console),
     }
+}
+
+/// Prints the built-in scenarios.
+fn list(console: &Console) -> Result<u8, Failure> {
+    let width = library::SCENARIOS.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
+    for (name, _) in library::SCENARIOS {
+        console.print(&fit(&format!("{name:width$}  {}\n", library::find(name)?.title())));
+    }
+    console.note("\nRun one: raftlab run truncated");
+    Ok(exit::OK)
 }
 
 /// Prepares the run of a scenario with these options, but does not start it.
@@ -62,7 +73,7 @@ pub fn start(name: &str, args: &RunArgs) -> Result<Start, Failure> {
     let sets: Vec<_> = args.set.iter().cloned().chain(program).collect();
     let set: String = sets.iter().flat_map(|set| [" --set ", set]).collect();
     let check = if args.check_determinism { " --check-determinism" } else { "" };
-    let command = format!("lab run {name}{}{set}{check}", args.on.typed());
+    let command = format!("raftlab run {name}{}{set}{check}", args.on.typed());
     let start = Start::scenario(args.on, command, scenario(name, &sets)?)?;
     Ok(Start { is_repeated: args.check_determinism, ..start })
 }

@@ -1,4 +1,4 @@
-//! Everything that the commands with a cluster of their own have in common: `lab up`, `run`, `demo`, `random --on`.
+//! Everything that the commands with a cluster of their own have in common: `raftlab up`, `run`, `demo`, `random --on`.
 
 use std::fs::{self, File};
 use std::io;
@@ -44,7 +44,7 @@ pub struct Start {
     pub initial_voters: u64,
     /// Additional flags for each server.
     pub flags: Vec<String>,
-    /// Scenario that the run follows. `None` if the cluster runs until `lab down`.
+    /// Scenario that the run follows. `None` if the cluster runs until `raftlab down`.
     pub scenario: Option<Scenario>,
     /// Whether the run is repeated to make sure that the result is the same.
     pub is_repeated: bool,
@@ -246,9 +246,10 @@ fn first_steps(cluster: &Cluster) -> String {
         run.servers().into_iter().map(|server| cluster.backend.describe(server).http.to_string()).collect();
     let page = endpoints.first().map_or("", String::as_str);
     format!(
-        "run     {}\nlook    http://{page}/status · http://{page}/metrics\ntry     export RAFTLAB_ENDPOINTS={}\n        \
-         lab ctl put greeting hello\n        lab chaos status\n        lab load --for 10s\n        lab chaos kill leader\n        \
-         lab chaos start all\n        lab chaos --help\n        lab add {}\nend     lab down, or Ctrl-C: then the run is judged",
+        "run     {}\nlook    http://{page}/status\nclients {}\ntry     raftlab put greeting hello\n        \
+         raftlab status\n        raftlab load 8 clients for 10s\n        raftlab kill leader\n        \
+         raftlab start all\n        raftlab add {}\n        raftlab do --help\n\
+         end     raftlab down, or Ctrl-C: then the run is checked",
         run.dir().display(),
         endpoints.join(","),
         run.next_name(),

@@ -1,6 +1,6 @@
 //! Supervises a run from its start to its verdict, on any backend.
 //!
-//! The run ends with its scenario, by `lab down`, or by Ctrl-C or SIGTERM. Then everything that it started is stopped, and
+//! The run ends with its scenario, by `raftlab down`, or by Ctrl-C or SIGTERM. Then everything that it started is stopped, and
 //! its recordings are judged. A second Ctrl-C ends the program at once. If the program is killed, its servers see their
 //! stdin close, and end.
 
@@ -60,7 +60,7 @@ pub fn run(plan: Plan, to: Where) -> Result<Ended, Failure> {
     runtime.block_on(async {
         // Other commands control a run through a socket, which would make a deterministic run differ.
         let is_controlled = !plan.on.launcher().is_deterministic();
-        let listener = if is_controlled { Some(control::listen(&plan.dir).await?) } else { None };
+        let listener = if is_controlled { Some(control::listen(&plan.dir)?) } else { None };
         supervise(plan, to, listener).await
     })
 }
@@ -172,7 +172,7 @@ async fn supervise(plan: Plan, to: Where, listener: Option<UnixListener>) -> Res
     if let Some(serving) = serving {
         let told = result.as_ref().map_or_else(|failure| Ended::failed(failure, &plan.dir), Clone::clone);
         ends.send_replace(Some(told));
-        // Give waiting commands, such as `lab down`, time to read the result before exiting.
+        // Give waiting commands, such as `raftlab down`, time to read the result before exiting.
         let _ = tokio::time::timeout(READS_WITHIN, serving).await;
         let _ = fs::remove_file(plan.dir.join(SOCKET));
     }

@@ -360,7 +360,7 @@ fn a_running_server() {
 #[test]
 fn alerts_are_valid_and_fire_for_captured_incidents() {
     for system in ["etcd", "consul", "vault"] {
-        let output = lab(&["alerts", system]);
+        let output = lab(&["diagnose", "--alerts", system]);
         let rules = String::from_utf8(output.stdout).expect("UTF-8");
         let causes = rules.lines().filter_map(|line| line.split_once("cause: ")?.1.split(' ').next());
         let mut count = 0;

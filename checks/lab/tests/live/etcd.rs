@@ -80,9 +80,9 @@ fn etcd_ends_when_its_supervisor_is_killed() {
         .expect("a file");
     let run =
         lab(&home, &["run", "long.scenario", "--on", "etcd", "--dir", "run"]).stdout(Stdio::null()).spawn();
-    let mut run = run.expect("lab run starts");
+    let mut run = run.expect("raftlab run starts");
     let pids = || {
-        let output = run_lab(&home, &["-w", "json", "chaos", "--dir", "run", "status"]);
+        let output = run_lab(&home, &["-w", "json", "--dir", "run", "status"]);
         let status: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
         let servers = status["status"]["servers"].as_array().cloned().unwrap_or_default();
         let is_paused =
@@ -93,7 +93,7 @@ fn etcd_ends_when_its_supervisor_is_killed() {
     assert!(wait_until(Duration::from_secs(30), || pids().is_some()), "the cluster does not start");
     let pids = pids().expect("three servers");
     run.kill().expect("kill -9");
-    run.wait().expect("lab run ends");
+    run.wait().expect("raftlab run ends");
     assert!(
         wait_until(EXIT_TIMEOUT, || pids.iter().all(|pid| !is_running(*pid))),
         "etcd is still running after its supervisor was killed"

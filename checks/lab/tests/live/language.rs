@@ -70,9 +70,9 @@ fn readme_block(text: &str) -> &'static str {
 
 /// Runs shell commands beside a cluster. All of them must succeed.
 fn paste(cluster: &Lab, commands: &str) -> String {
-    let script = format!("set -e\nlab() {{ \"$LAB\" \"$@\"; }}\n{commands}");
+    let script = format!("set -e\nraftlab() {{ \"$LAB\" \"$@\"; }}\n{commands}");
     let mut shell = Process::new("sh");
-    shell.args(["-c", &script]).env("LAB", env!("CARGO_BIN_EXE_lab")).env("no_proxy", "*");
+    shell.args(["-c", &script]).env("LAB", env!("CARGO_BIN_EXE_raftlab")).env("no_proxy", "*");
     let output =
         shell.current_dir(cluster.dir.parent().expect("a parent directory")).output().expect("sh runs");
     assert!(output.status.success(), "{commands}\n{}", all_output(&output));
@@ -82,7 +82,7 @@ fn paste(cluster: &Lab, commands: &str) -> String {
 #[test]
 fn the_live_commands_of_the_readme_can_be_pasted_at_once() {
     let cluster = Lab::up_with("readme", &[]);
-    paste(&cluster, &readme_block("lab grow 5").replace("--for 10s", "--for 1s"));
+    paste(&cluster, &readme_block("raftlab grow 5").replace("for 10s", "for 1s"));
 }
 
 #[test]
@@ -92,7 +92,7 @@ fn the_curl_command_of_the_readme_works_at_every_server() {
     }
     let cluster = Lab::up_with("curl", &[]);
     // After a write, the followers have heard from the leader.
-    cluster.run_ok(&["ctl", "put", "greeting", "first"]);
+    cluster.run_ok(&["put", "greeting", "first"]);
     let put = readme_block("/v1/kv").lines().next().expect("a command");
     for server in cluster.status()["servers"].as_array().expect("servers") {
         let response =
@@ -105,15 +105,20 @@ fn the_curl_command_of_the_readme_works_at_every_server() {
 #[test]
 fn a_stored_value_cannot_control_the_terminal() {
     let (cluster, value) = (Lab::up("escapes"), "\u{1b}]0;title\u{7}\u{9b}2J\u{202e}\r");
-    cluster.run_ok(&["ctl", "put", "k", value]);
+    cluster.run_ok(&["client", "put", "k", value]);
     let log = cluster.dir.join("n1/log").display().to_string();
-    for args in
-        [&["get", "k"][..], &["get", "k", "--quiet"], &["get", "k", "-w", "json"], &["wal", "dump", &log]]
-    {
-        let text = all_output(&cluster.run(&[&["ctl"], args].concat()));
+    for args in [
+        &["get", "k"][..],
+        &["-w", "json", "get", "k"],
+        &["client", "get", "k"],
+        &["client", "get", "k", "--quiet"],
+        &["client", "get", "k", "-w", "json"],
+        &["client", "wal", "dump", &log],
+    ] {
+        let text = all_output(&cluster.run(args));
         assert!(!text.contains(['\u{1b}', '\u{7}', '\u{9b}', '\u{202e}', '\r']), "{args:?}: {text:?}");
     }
     let exact: Value =
-        serde_json::from_str(&cluster.run_ok(&["ctl", "get", "k", "-w", "json"])).expect("JSON");
+        serde_json::from_str(&cluster.run_ok(&["client", "get", "k", "-w", "json"])).expect("JSON");
     assert_eq!(exact["value"], value);
 }

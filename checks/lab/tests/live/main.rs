@@ -25,24 +25,27 @@ fn a_cluster_recovers_from_faults_and_leaves_a_complete_run() {
     let before = cluster.pids();
     assert_eq!(before.len(), 3);
     let home = cluster.dir.parent().expect("a parent directory").to_path_buf();
-    let load = ["load", "--clients", "4", "--rate", "300", "--for", "5s"];
-    let mut clients = lab(&home, &load).stdout(Stdio::piped()).spawn().expect("lab load starts");
+    let load = ["do", "load 4 clients for 5s rate 300"];
+    let mut clients = lab(&home, &load).stdout(Stdio::piped()).spawn().expect("raftlab load starts");
 
-    // Without endpoints, `lab ctl` uses the running cluster.
-    cluster.run_ok(&["ctl", "put", "greeting", "hello"]);
-    assert_eq!(cluster.run_ok(&["ctl", "get", "greeting"]).trim(), "hello");
-    assert_eq!(cluster.run_ok(&["chaos", "kill", "leader"]), "done: kill leader\n");
+    cluster.run_ok(&["put", "greeting", "hello"]);
+    assert_eq!(cluster.run_ok(&["get", "greeting"]).trim(), "hello");
+    assert_eq!(cluster.run_ok(&["client", "get", "greeting"]).trim(), "hello");
+    let killed = cluster.run_ok(&["kill", "leader"]);
+    assert!(killed.starts_with("killed n") && killed.ends_with(" (the leader)\n"), "{killed}");
+    cluster.run_ok(&["expect", "leader", "within", "30s"]);
+    assert_eq!(cluster.run(&["expect", "5", "voters", "within", "100ms"]).status.code(), Some(20));
     assert_eq!(cluster.pids().len(), 2);
-    cluster.run_ok(&["chaos", "start", "all"]);
-    cluster.run_ok(&["chaos", "isolate", "leader"]);
+    cluster.run_ok(&["start", "all"]);
+    cluster.run_ok(&["isolate", "leader"]);
     std::thread::sleep(Duration::from_millis(600));
-    cluster.run_ok(&["chaos", "heal"]);
-    cluster.run_ok(&["chaos", "pause", "follower", "100ms"]);
-    assert!(clients.wait().expect("lab load ends").success());
+    cluster.run_ok(&["heal"]);
+    cluster.run_ok(&["pause", "follower", "100ms"]);
+    assert!(clients.wait().expect("raftlab load ends").success());
 
     let pids = cluster.pids();
     let down = cluster.run(&["down"]);
-    let code = cluster.child.wait().expect("lab up ends").code();
+    let code = cluster.child.wait().expect("raftlab up ends").code();
     assert_eq!(
         (down.status.code(), code),
         (Some(0), Some(0)),
@@ -53,7 +56,7 @@ fn a_cluster_recovers_from_faults_and_leaves_a_complete_run() {
     assert!(all_output(&down).contains("VERDICT VERIFIED"), "{}", all_output(&down));
     assert!(
         [before, pids].concat().iter().all(|pid| !is_running(*pid)),
-        "a server is still running after `lab down`"
+        "a server is still running after `raftlab down`"
     );
     assert!(!cluster.dir.join("control.sock").exists());
 
@@ -96,9 +99,9 @@ fn servers_end_when_their_supervisor_is_killed() {
     let mut cluster = Lab::up("killed");
     let pids = cluster.pids();
     // A paused server must end, too.
-    cluster.run_ok(&["chaos", "pause", "n1", "60s"]);
+    cluster.run_ok(&["pause", "n1", "60s"]);
     cluster.child.kill().expect("kill -9");
-    cluster.child.wait().expect("lab up ends");
+    cluster.child.wait().expect("raftlab up ends");
     assert!(
         wait_until(EXIT_TIMEOUT, || pids.iter().all(|pid| !is_running(*pid))),
         "a server is still running after its supervisor was killed"
@@ -111,10 +114,10 @@ fn servers_end_when_their_supervisor_is_killed() {
 #[test]
 fn a_large_run_that_passed_keeps_its_report_but_not_its_journals() {
     let mut cluster = Lab::up("large");
-    cluster.run_ok(&["ctl", "put", "greeting", "hello"]);
+    cluster.run_ok(&["put", "greeting", "hello"]);
     fs::write(cluster.dir.join("padding"), vec![1; 20_000_000]).expect("a file");
     cluster.run_ok(&["down"]);
-    assert!(cluster.child.wait().expect("lab up ends").success());
+    assert!(cluster.child.wait().expect("raftlab up ends").success());
     assert!(!raftlab_lab::report::story(&cluster.dir).expect("the web lab opens it").events.is_empty());
     assert_eq!(fs::read_dir(cluster.dir.join("journals")).expect("a directory").count(), 0);
     assert!(!cluster.dir.join("samples.jsonl").exists());
@@ -123,20 +126,20 @@ fn a_large_run_that_passed_keeps_its_report_but_not_its_journals() {
 #[test]
 fn servers_join_and_leave_a_running_cluster() {
     let mut cluster = Lab::up("members");
-    cluster.run_ok(&["load", "--clients", "2", "--for", "500ms"]);
+    cluster.run_ok(&["load", "2", "clients", "for", "500ms"]);
     let second = all_output(&cluster.run(&["up"]));
-    assert!(second.contains("already running in runs/latest: stop it with `lab down`"), "{second}");
+    assert!(second.contains("already running in runs/latest: stop it with `raftlab down`"), "{second}");
     cluster.run_ok(&["add", "n4"]);
     assert_eq!(cluster.pids().len(), 4);
     let again = cluster.run(&["add", "n4"]);
     assert_eq!(again.status.code(), Some(65));
     assert!(all_output(&again).contains("take n5"), "{}", all_output(&again));
     cluster.run_ok(&["move-leader", "n4"]);
-    cluster.run_ok(&["chaos", "move-log", "n4"]);
+    cluster.run_ok(&["move-log", "n4"]);
     assert!(cluster.dir.join("n4/log-2").is_dir());
     cluster.run_ok(&["remove", "n1"]);
     assert_eq!(cluster.pids().len(), 3);
-    let gone = cluster.run(&["chaos", "kill", "n1"]);
+    let gone = cluster.run(&["kill", "n1"]);
     assert!(all_output(&gone).contains("did you mean `n2`, `n3`, `n4`?"), "{}", all_output(&gone));
     let down = cluster.run(&["down"]);
     assert_eq!(down.status.code(), Some(0), "{}\n{}", all_output(&down), cluster.read_until("rerun"));
@@ -150,14 +153,16 @@ fn errors_name_the_mistake_and_suggest_a_correction() {
         let (code, text) = (output.status.code().expect("an exit code"), all_output(&output));
         assert!(code == exit && text.contains(expected), "{args:?}: exit {code}\n{text}");
     };
-    check(&["chaos", "kil", "leader"], 2, "`kil` is not a verb of `lab chaos`; did you mean `kill`");
-    check(&["chaos", "kill", "leadr"], 2, "`leadr` is not a server; did you mean `leader`?");
-    check(&["chaos", "wait", "3s"], 2, "`wait` is not a verb of `lab chaos`");
-    check(
-        &["chaos", "kill", "leader"],
-        69,
-        "no cluster is running in ./runs: start one with `lab up --nodes 3`",
-    );
+    check(&["kil", "leader"], 2, "`kil` is not a command; did you mean `raftlab kill`?");
+    check(&["kill", "leadr"], 2, "`leadr` is not a server; did you mean `leader`?");
+    check(&["stauts"], 2, "did you mean `raftlab status`?");
+    check(&["shrink", "3"], 2, "try `raftlab remove SERVER`");
+    check(&["weaken"], 2, "try `raftlab check weaken`");
+    check(&["truncated"], 2, "try `raftlab run truncated`");
+    check(&["kill", "leader", "--dir", "elsewhere"], 2, "Options come first");
+    check(&["pause", "--help"], 0, "Usage: raftlab pause SERVER 500ms");
+    check(&["check", "list", "rules"], 0, "persist-vote");
+    check(&["kill", "leader"], 69, "no cluster is running in ./runs: start one with `raftlab up`");
     check(
         &["down", "--dir", "elsewhere"],
         69,
@@ -174,7 +179,7 @@ fn errors_name_the_mistake_and_suggest_a_correction() {
     check(&["add", "four"], 2, "`four` is not a server name");
     check(&["run", "dmeo"], 65, "`dmeo` is not a scenario; did you mean `demo`");
     check(&["up", "--nodes", "0"], 2, "0 is not in 1..=9");
-    check(&["list"], 0, "Many faults in one minute, under load");
+    check(&["run"], 0, "Many faults in one minute, under load");
     fs::write(home.join("bad.scenario"), "up 3\nkil n1\n").expect("a file");
     check(
         &["run", "bad.scenario"],

@@ -35,27 +35,28 @@ fn post(endpoints: &[String], path: &str, body: &str) {
 fn no_writer_makes_a_correct_cluster_violated() {
     let cluster = Lab::up_with("writers", &[&FAST[..], &["--snapshot-count", "100"]].concat());
     let all = endpoints(&cluster.dir);
-    let ctl = |line: &str| cluster.run_ok(&[&["ctl"], &line.split(' ').collect::<Vec<_>>()[..]].concat());
+    let client =
+        |line: &str| cluster.run_ok(&[&["client"], &line.split(' ').collect::<Vec<_>>()[..]].concat());
     let elsewhere = format!("--endpoints {} put a 1", all.join(","));
     for (line, value) in
         [("put a 1", "1"), ("cas a 2 --expected 1", "2"), ("put a 3 --no-session", "3"), (&elsewhere, "1")]
     {
-        ctl(line);
-        assert_eq!(ctl("get a").trim(), value);
+        client(line);
+        assert_eq!(cluster.run_ok(&["get", "a"]).trim(), value);
     }
-    ctl("del a");
-    ctl("get a");
+    client("del a");
+    cluster.run_ok(&["get", "a"]);
     let home = cluster.dir.parent().expect("a parent directory");
-    let load = ["load", "--clients", "4", "--keys", "2", "--rate", "300", "--for", "2s"];
-    let mut clients = lab(home, &load).stdout(Stdio::null()).spawn().expect("lab load starts");
+    let load = ["do", "load 4 clients for 2s keys 2 rate 300"];
+    let mut clients = lab(home, &load).stdout(Stdio::null()).spawn().expect("raftlab load starts");
     while clients.try_wait().expect("a process").is_none() {
         post(&all, "/v1/kv", r#"{"op":"put","key":"load/0","value":"same"}"#);
-        ctl("del load/1");
+        client("del load/1");
     }
-    cluster.run_ok(&["chaos", "kill", "leader"]);
-    cluster.run_ok(&["chaos", "start", "all"]);
+    cluster.run_ok(&["kill", "leader"]);
+    cluster.run_ok(&["start", "all"]);
     post(&all, "/v1/kv", r#"{"op":"put","key":"a","value":"3"}"#);
-    assert_eq!(ctl("get a").trim(), "3");
+    assert_eq!(cluster.run_ok(&["get", "a"]).trim(), "3");
     cluster.run_ok(&["down"]);
     let page = raftlab_lab::report::story(&cluster.dir).expect("a page");
     assert!(page.events.iter().all(|event| event.violation.is_none()));
@@ -64,7 +65,7 @@ fn no_writer_makes_a_correct_cluster_violated() {
 #[test]
 fn without_journals_a_strange_read_is_undecided() {
     let cluster = Lab::up_with("unrecorded", &[&["--no-record"], &FAST[..]].concat());
-    for line in [&["ctl", "put", "a", "1"][..], &["ctl", "del", "a"], &["ctl", "get", "a"]] {
+    for line in [&["put", "a", "1"][..], &["client", "del", "a"], &["get", "a"]] {
         cluster.run_ok(line);
     }
     cluster.run(&["down"]);
@@ -79,11 +80,11 @@ fn a_stale_read_is_found_whoever_wrote_the_newer_value() {
         let cluster = Lab::up_with(&format!("stale-{name}"), &["--", "--read-mode", "lease"]);
         let all = endpoints(&cluster.dir);
         cluster.run_ok(&["move-leader", "n1"]);
-        cluster.run_ok(&["ctl", "put", "a", "1"]);
+        cluster.run_ok(&["put", "a", "1"]);
         // The lease begins with a round of heartbeats, which a read waits for.
-        cluster.run_ok(&["ctl", "get", "a"]);
-        cluster.run_ok(&["chaos", "skew", "n1", "1%"]);
-        cluster.run_ok(&["chaos", "isolate", "n1"]);
+        cluster.run_ok(&["get", "a"]);
+        cluster.run_ok(&["skew", "n1", "1%"]);
+        cluster.run_ok(&["isolate", "n1"]);
         let leads = || {
             cluster.status()["servers"].as_array().expect("servers")[1..]
                 .iter()
@@ -91,7 +92,7 @@ fn a_stale_read_is_found_whoever_wrote_the_newer_value() {
         };
         assert!(wait_until(PATIENCE, leads));
         post(&all[1..], "/v1/kv", newer);
-        assert_eq!(cluster.run_ok(&["ctl", "get", "a", "--endpoints", &all[0]]).trim(), "1");
+        assert_eq!(cluster.run_ok(&["get", "a", "to", "n1"]).trim(), "1");
         let down = cluster.run(&["down"]);
         assert_eq!(down.status.code(), Some(23), "{}", all_output(&down));
         let page = raftlab_lab::report::story(&cluster.dir).expect("a page");

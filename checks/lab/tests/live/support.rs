@@ -1,4 +1,4 @@
-//! A cluster of real processes, controlled with `lab` commands.
+//! A cluster of real processes, controlled with `raftlab` commands.
 
 use std::fs;
 use std::io::{BufRead, BufReader};
@@ -16,7 +16,7 @@ pub const FAST: [&str; 5] = ["--", "--heartbeat-interval", "40ms", "--election-t
 /// Timeout for a command. It is long, because a command may have to build a program first.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// A running `lab up`, the supervisor of a cluster.
+/// A running `raftlab up`, the supervisor of a cluster.
 pub struct Lab {
     pub child: Child,
     pub dir: PathBuf,
@@ -30,15 +30,15 @@ pub fn fresh_dir(name: &str) -> PathBuf {
     dir
 }
 
-/// Returns the command `lab ARGS`, with `dir` as its working directory.
+/// Returns the command `raftlab ARGS`, with `dir` as its working directory.
 pub fn lab(dir: &Path, args: &[&str]) -> Command {
     fs::create_dir_all(dir).expect("a directory");
-    let mut command = Command::new(env!("CARGO_BIN_EXE_lab"));
+    let mut command = Command::new(env!("CARGO_BIN_EXE_raftlab"));
     command.args(args).current_dir(dir).stdin(Stdio::null());
     command
 }
 
-/// Runs `lab ARGS` in `dir`. Panics if it does not end in time.
+/// Runs `raftlab ARGS` in `dir`. Panics if it does not end in time.
 pub fn run_lab(dir: &Path, args: &[&str]) -> Output {
     let child =
         lab(dir, args).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the command starts");
@@ -95,37 +95,37 @@ impl Lab {
         Lab::up_with(name, &FAST)
     }
 
-    /// Starts three servers with further arguments of `lab up`, and waits until the cluster is up.
+    /// Starts three servers with further arguments of `raftlab up`, and waits until the cluster is up.
     pub fn up_with(name: &str, more: &[&str]) -> Lab {
         let home = fresh_dir(name);
         let dir = home.join("run");
         let path = dir.to_str().expect("a path in UTF-8");
         let args = [&["up", "--nodes", "3", "--seed", "7", "--dir", path], more].concat();
-        let mut child = lab(&home, &args).stdout(Stdio::piped()).spawn().expect("lab up starts");
+        let mut child = lab(&home, &args).stdout(Stdio::piped()).spawn().expect("raftlab up starts");
         let out = BufReader::new(child.stdout.take().expect("its stdout"));
         let mut lab = Lab { child, dir, out };
-        lab.read_until("lab down, or Ctrl-C");
+        lab.read_until("raftlab down, or Ctrl-C");
         lab
     }
 
-    /// Reads the output of `lab up` up to the line that contains `expected`.
+    /// Reads the output of `raftlab up` up to the line that contains `expected`.
     pub fn read_until(&mut self, expected: &str) -> String {
         let mut text = String::new();
         while !text.contains(expected) {
             assert!(
                 self.out.read_line(&mut text).expect("text") > 0,
-                "lab up ended before it printed {expected:?}:\n{text}"
+                "raftlab up ended before it printed {expected:?}:\n{text}"
             );
         }
         text
     }
 
-    /// Runs another `lab` command for this cluster.
+    /// Runs another `raftlab` command for this cluster.
     pub fn run(&self, args: &[&str]) -> Output {
         run_lab(self.dir.parent().expect("a parent directory"), args)
     }
 
-    /// Runs another `lab` command, which must succeed, and returns its stdout.
+    /// Runs another `raftlab` command, which must succeed, and returns its stdout.
     pub fn run_ok(&self, args: &[&str]) -> String {
         let output = self.run(args);
         assert!(output.status.success(), "{args:?}: {}", all_output(&output));
@@ -134,8 +134,7 @@ impl Lab {
 
     /// Returns the status of the cluster.
     pub fn status(&self) -> Value {
-        let status: Value =
-            serde_json::from_str(&self.run_ok(&["-w", "json", "chaos", "status"])).expect("JSON");
+        let status: Value = serde_json::from_str(&self.run_ok(&["-w", "json", "status"])).expect("JSON");
         status["status"].clone()
     }
 

@@ -83,7 +83,7 @@ impl Lab {
 
 /// Returns the program in `RAFTLAB_LAB`, or the one that the workspace has built.
 fn lab() -> Command {
-    let built = || Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../target/debug/lab");
+    let built = || Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../target/debug/raftlab");
     Command::new(std::env::var_os("RAFTLAB_LAB").map_or_else(built, PathBuf::from))
 }
 

@@ -73,7 +73,7 @@ impl System for Node {
             peers.insert(*name, Address { peer: *peer, http: Some(*http) });
         }
         let state = if server.is_initial_voter { "new" } else { "existing" };
-        let mut arguments = vec!["node".to_string(), "--chaos".into(), "--until-stdin-closes".into()];
+        let mut arguments = vec!["server".to_string(), "--chaos".into(), "--until-stdin-closes".into()];
         if server.is_edited {
             // Without this flag, the server refuses to start with the edited initial voters.
             arguments.push("--unsafe-initial-cluster".into());

@@ -1,21 +1,21 @@
-//! Server side of the control socket: answers commands such as `lab chaos`, with one task for each connection.
+//! Server side of the control socket: carries out lines of scenarios, with one task for each connection.
 
 use std::sync::Arc;
 
 use raftlab_check::failure::Failure;
+use raftlab_check::verdict::exit;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
-use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
-use super::{Reply, Request};
+use super::{Reply, RunStatus, STATUS, ServerStatus};
 use crate::cluster::Cluster;
-use crate::play::act;
+use crate::cluster::faults::{LEADS_WITHIN, resolve};
 use crate::play::end::Ended;
+use crate::play::{act, expect};
 use crate::run::files::Second;
-use crate::scenario::{Command, Load};
-use crate::verbs::status;
+use crate::scenario::{Command, Load, Member, Target};
 
 /// Maximum length of a request in bytes.
 const REQUEST_BYTES_MAX: u64 = 1 << 20;
@@ -32,94 +32,122 @@ pub struct ControlContext {
 }
 
 /// Answers requests until the run has ended and every request has a reply.
-pub async fn serve(listener: UnixListener, ask: ControlContext) {
-    let (mut answers, mut ended) = (JoinSet::new(), ask.ended.clone());
+pub async fn serve(listener: UnixListener, context: ControlContext) {
+    let (mut answers, mut ended) = (JoinSet::new(), context.ended.clone());
     loop {
         tokio::select! {
             accepted = listener.accept() => match accepted {
-                Ok((connection, _)) => _ = answers.spawn(answer(connection, ask.clone())),
+                Ok((socket, _)) => _ = answers.spawn(answer(socket, context.clone())),
                 // A temporary problem, such as too many open files.
                 Err(_) => tokio::time::sleep(std::time::Duration::from_millis(50)).await,
             },
-            () = over(&mut ended) => break,
+            // The only change is the end of the run.
+            _ = ended.changed() => break,
         }
     }
     answers.join_all().await;
 }
 
-/// Waits until the run has ended.
-async fn over(ended: &mut watch::Receiver<Option<Ended>>) {
-    // An error means that the sender is gone, so the run has ended too.
-    let _ = ended.wait_for(Option::is_some).await;
+async fn answer(mut socket: UnixStream, context: ControlContext) {
+    let mut line = String::new();
+    if BufReader::new(&mut socket).take(REQUEST_BYTES_MAX).read_line(&mut line).await.is_ok() {
+        let reply = reply_to(line.trim(), context, &mut socket).await;
+        let reply = reply.unwrap_or_else(|Failure { exit, message }| Reply::Refused { exit, message });
+        send(&mut socket, &reply).await;
+    }
 }
 
-async fn answer(connection: UnixStream, ask: ControlContext) {
-    let (read, mut write) = connection.into_split();
-    let mut read = BufReader::new(read.take(REQUEST_BYTES_MAX));
-    let mut line = String::new();
-    if read.read_line(&mut line).await.is_err() {
-        return;
+/// Carries out a request, and returns its last reply.
+async fn reply_to(line: &str, context: ControlContext, socket: &mut UnixStream) -> Result<Reply, Failure> {
+    let ControlContext { cluster, down, mut ended } = context;
+    if line == STATUS {
+        return Ok(Reply::Status(Box::new(status(&cluster).await)));
     }
-    let reply = match serde_json::from_str(&line) {
-        Err(error) => Failure::data(format!("the request cannot be parsed: {error}")).into(),
-        Ok(Request::Execute(Command::Operate(operate))) => match act::request(&ask.cluster, &operate).await {
-            Ok(response) => Reply::Done(response),
-            Err(failure) => failure.into(),
-        },
-        Ok(Request::Execute(command)) => match act::carry_out(&ask.cluster, &command).await {
-            Ok(()) => Reply::Done(command.to_string()),
-            Err(failure) => failure.into(),
-        },
-        Ok(Request::Load(load)) => answer_load(&ask.cluster, &load, read, &mut write).await,
-        Ok(Request::Status) => Reply::Status(Box::new(status::of(&ask.cluster).await)),
-        Ok(Request::Down) => {
+    let parsed = Command::parse_line(line).map_err(|mistake| Failure::usage(mistake.message))?;
+    let mut command = parsed.ok_or_else(|| Failure::usage("the line is empty"))?;
+    let mut leader = None;
+    for target in targets(&mut command) {
+        let server = resolve(&cluster, *target, LEADS_WITHIN).await?;
+        leader = if *target == Target::Leader { Some(server) } else { leader };
+        *target = Target::Server(server);
+    }
+    match &command {
+        Command::Operate(operate) => return act::request(&cluster, operate).await.map(Reply::Response),
+        Command::Load(load) => return report_load(&cluster, load, socket).await,
+        Command::Down => {
             // If the channel is full, the run is already ending.
-            let _ = ask.down.try_send(());
-            let mut ended = ask.ended;
-            match ended.wait_for(Option::is_some).await.ok().and_then(|ended| ended.clone()) {
-                Some(ended) => Reply::Ended(ended),
-                None => Failure::internal("the run ended without a result").into(),
+            let _ = down.try_send(());
+            let ended = ended.wait_for(Option::is_some).await.ok().and_then(|ended| ended.clone());
+            return ended
+                .map(Reply::Ended)
+                .ok_or_else(|| Failure::internal("the run ended without a result"));
+        }
+        Command::Wait(time) => cluster.backend.sleep(*time).await,
+        Command::Expect(expected) => {
+            let outcome = expect::await_outcome(&cluster, expected).await;
+            if !outcome.holds {
+                let message =
+                    format!("not within {} ms\n{}", outcome.after_ms, outcome.evidence.unwrap_or_default());
+                return Err(Failure { exit: exit::UNEXPECTED, message });
             }
         }
-    };
-    // The client may have gone away.
-    let _ = say(&mut write, &reply).await;
+        command => act::carry_out(&cluster, command).await?,
+    }
+    Ok(Reply::Done { command, leader })
+}
+
+/// Returns the places where a command can name a server by its role.
+fn targets(command: &mut Command) -> Vec<&mut Target> {
+    match command {
+        Command::Fault(fault) => fault.targets_mut(),
+        Command::Member(Member::Remove(target) | Member::MoveLeader(target)) => vec![target],
+        _ => Vec::new(),
+    }
 }
 
 /// Starts clients, and reports every second until they have stopped. They stop when the connection closes.
-async fn answer_load(
-    cluster: &Arc<Cluster>,
-    load: &Load,
-    mut read: BufReader<tokio::io::Take<OwnedReadHalf>>,
-    write: &mut OwnedWriteHalf,
-) -> Reply {
+async fn report_load(cluster: &Arc<Cluster>, load: &Load, socket: &mut UnixStream) -> Result<Reply, Failure> {
     let (listener, mut seconds) = mpsc::unbounded_channel::<Second>();
-    if let Err(failure) = act::start_load(cluster, load, Some(listener)) {
-        return failure.into();
-    }
-    let (mut rest, mut is_there, mut total) = ([0; 16], true, Second::default());
+    act::start_load(cluster, load, Some(listener))?;
+    let mut total = Second::default();
     loop {
         tokio::select! {
             second = seconds.recv() => {
-                let Some(second) = second else { return Reply::Done(format!("{load}: {total}")) };
+                let Some(second) = second else { return Ok(Reply::Total(total)) };
                 total.done += second.done;
                 total.failed += second.failed;
                 total.unknown += second.unknown;
-                let _ = say(write, &Reply::Second(second)).await;
+                send(socket, &Reply::Second(second)).await;
             }
-            more = read.read(&mut rest), if is_there => {
-                if !more.is_ok_and(|bytes| bytes > 0) {
-                    is_there = false;
-                    let cluster = Arc::clone(cluster);
-                    tokio::spawn(async move { cluster.backend.stop_load().await });
-                }
+            _ = socket.read_u8() => {
+                cluster.backend.stop_load().await;
+                return Ok(Reply::Total(total));
             }
         }
     }
 }
 
-async fn say(write: &mut OwnedWriteHalf, reply: &Reply) -> std::io::Result<()> {
-    let mut line = serde_json::to_vec(reply).map_err(std::io::Error::other)?;
-    line.push(b'\n');
-    write.write_all(&line).await
+/// Asks all servers for their status.
+async fn status(cluster: &Cluster) -> RunStatus {
+    let (view, run) = (cluster.look().await, &cluster.run);
+    let mut servers = Vec::new();
+    for name in run.servers() {
+        cluster.backend.read_metrics(name).await;
+        let (role, commit) = match view.0.get(&name) {
+            None => ("down".to_string(), None),
+            Some(None) => ("does not answer".to_string(), None),
+            Some(Some(status)) => (format!("{} in term {}", status.role, status.term), Some(status.commit)),
+        };
+        let (process, http) = (cluster.backend.process(name).await, cluster.backend.describe(name).http);
+        let (pid, faults) = (process.pid, process.faults);
+        servers.push(ServerStatus { server: name.to_string(), http, pid, role, commit, faults });
+    }
+    let declared = run.fault_counts().declared();
+    RunStatus { dir: run.dir().to_path_buf(), servers, done: run.workload.done(), declared }
+}
+
+async fn send(socket: &mut UnixStream, reply: &Reply) {
+    let line = serde_json::to_string(reply).unwrap_or_default() + "\n";
+    // The client may have gone away.
+    let _ = socket.write_all(line.as_bytes()).await;
 }

@@ -26,15 +26,15 @@ pub fn drill(args: &DrillArgs, common: &Common, console: &Console) -> Result<u8,
     let on = args.on.typed();
     let Some(number) = args.number else {
         drills.for_each(|(number, (page, _))| console.print(&fit(&format!("{number:<2}  {page}\n"))));
-        console.print(&format!("begin   lab drill 1{on}\n"));
+        console.print(&format!("begin   raftlab drill 1{on}\n"));
         return Ok(exit::OK);
     };
-    let unknown = || Failure::usage(format!("there is no drill {number}: `lab drill{on}` lists them"));
+    let unknown = || Failure::usage(format!("there is no drill {number}: `raftlab drill{on}` lists them"));
     let (_, (page, template)) = drills.find(|(own, _)| *own == number).ok_or_else(unknown)?;
     let seed = common.seed.unwrap_or_else(draw_seed);
     let filled = fill(template, seed);
     let (cause, script) = filled.split_once('\n').unwrap_or_default();
-    let dir = start::directory(args.dir.as_deref().or(common.out.as_deref()), "drill")?;
+    let dir = start::directory(common.out.as_deref(), "drill")?;
     console.print(&fit(&format!("page    {page}\n")));
     capture(script, args, &dir, &Common { seed: Some(seed), out: None, quiet: true, ..common.clone() })?;
     let dir = dir.display();
@@ -42,12 +42,12 @@ pub fn drill(args: &DrillArgs, common: &Common, console: &Console) -> Result<u8,
     console.print(&if args.answer {
         format!("cause   {cause}\nwas     {dir}/{ANSWER}/transcript.txt\n")
     } else {
-        format!("ask     lab diagnose {dir}\nanswer  {dir}/{ANSWER}/transcript.txt\n")
+        format!("ask     raftlab diagnose {dir}\nanswer  {dir}/{ANSWER}/transcript.txt\n")
     });
     Ok(exit::OK)
 }
 
-/// Subdirectory for the run itself. `lab diagnose` does not read it.
+/// Subdirectory for the run itself. `raftlab diagnose` does not read it.
 const ANSWER: &str = "answer";
 
 /// Runs a script, and moves the servers' metrics pages and logs to `dir`.

@@ -1,0 +1,39 @@
+//! The program `raftlab`.
+
+use std::ffi::OsString;
+use std::process::ExitCode;
+
+use raftlab_check::console;
+use raftlab_check::verdict::exit;
+use raftlab_lab::cluster::processes::tied;
+use raftlab_lab::serve::job;
+use raftlab_lab::verbs;
+
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+fn main() -> ExitCode {
+    let arguments: Vec<OsString> = std::env::args_os().skip(1).collect();
+    match arguments.first().and_then(|command| command.to_str()) {
+        // The program starts itself with these three, so that it needs no other binary.
+        Some(tied::VERB) => tied::exec(&arguments),
+        Some(job::VERB) => job::main(),
+        Some("server") => raftlab_server::program::main(renamed(arguments)),
+        // These two have command lines of their own.
+        Some("check") => raftlab_check::main(renamed(arguments)),
+        Some("client") => raftlab_client::ctl::run(verbs::live::with_endpoints(renamed(arguments))),
+        _ => ExitCode::from(verbs::main().unwrap_or_else(|failure| {
+            console::print_error(&failure.message);
+            if failure.exit == exit::USAGE {
+                eprintln!("\nFor more information, try '--help'.");
+            }
+            failure.exit
+        })),
+    }
+}
+
+/// Makes `raftlab COMMAND` the name of the program, which help texts show.
+fn renamed(mut arguments: Vec<OsString>) -> Vec<OsString> {
+    arguments[0] = format!("raftlab {}", arguments[0].display()).into();
+    arguments
+}

@@ -1,0 +1,103 @@
+//! The help text of `raftlab`, and suggestions for words that are not commands.
+
+use std::fmt::Write as _;
+
+use raftlab_check::console::fit;
+use raftlab_check::failure::Failure;
+use raftlab_check::nearest::nearest;
+
+use crate::scenario::{Group, VERBS, Verb, library};
+
+/// Headings of the help text with their commands, the most used first.
+const GROUPS: [(&str, &[&str]); 4] = [
+    ("Learn", &["serve", "run", "demo", "compare", "assignment"]),
+    ("Live cluster", &["up", "do", "status", "down", "client"]),
+    ("Incidents", &["diagnose", "drill"]),
+    ("Check", &["check", "random", "report", "clean"]),
+];
+
+const EXAMPLES: &str = "\
+Examples:
+  raftlab serve                        Break a cluster in your browser
+  raftlab run truncated                See a leader lose an uncommitted entry
+  raftlab up                           Start three servers; in another terminal:
+  raftlab put greeting hello             write a value
+  raftlab kill leader                    `do` can be left out
+  raftlab diagnose 10.0.0.1:2379       Find out what ails an etcd cluster
+  raftlab check weaken persist-vote    Disable a rule of Raft, see what breaks
+
+Exit codes:
+   0  VERIFIED, or done               20  UNEXPECTED: an `expect` line failed
+   2  Wrong arguments                 65  Invalid input
+   3  INCOMPLETE: undecided           69  No cluster is running, or no leader
+  12  VIOLATED: a safety property     70  ERROR: a bug in this program
+  13  VIOLATED: no recovery           74  File or network error
+  15  VACUOUS: too little happened
+
+For your shell: `raftlab completions bash`, `raftlab man`.";
+
+/// Words that people try, and the command that does what they mean.
+const HINTS: [(&[&str], &str); 11] = [
+    (&["cas", "del", "endpoint", "member", "snapshot", "wal", "watch"], "client WORD"),
+    (&["explore", "replay", "weaken"], "check WORD"),
+    (&["members"], "client member list"),
+    (&["delete"], "client del KEY"),
+    (&["list", "ls", "scenarios"], "run"),
+    (&["chaos", "fault", "inject"], "do --help"),
+    (&["shrink"], "remove SERVER"),
+    (&["crash"], "kill SERVER"),
+    (&["alerts"], "diagnose --alerts etcd"),
+    (&["soak"], "random --on udp"),
+    (&["web", "ui"], "serve"),
+];
+
+/// Lists the commands in [`GROUPS`]: clap has only one heading for them.
+pub fn grouped(program: clap::Command) -> clap::Command {
+    let mut groups = String::new();
+    for (heading, names) in GROUPS {
+        let _ = writeln!(groups, "\n{heading}:");
+        for command in names.iter().filter_map(|name| program.find_subcommand(name)) {
+            let about = command.get_about().unwrap_or_default();
+            let _ = writeln!(groups, "  {:12}{about}", command.get_name());
+        }
+    }
+    program.help_template(format!(
+        "{{about}}\n\n{{usage-heading}} {{usage}}\n{groups}\nOptions:\n{{options}}\n\n{EXAMPLES}"
+    ))
+}
+
+/// Returns the help text for the lines of a scenario.
+pub fn lines() -> String {
+    let [faults, members, others] = [Group::Fault, Group::Member, Group::Scenario].map(Verb::help);
+    format!(
+        "SERVER is n1, leader or follower. In a shell, write `/` for `|`.\n\n\
+         Faults:\n{faults}\nMembership:\n{members}\nClients and scripts:\n{others}"
+    )
+}
+
+/// Returns the help text that a scenario line asks for with `--help`, or `None` if the line is to be carried out.
+///
+/// # Errors
+///
+/// If the line starts with an unknown word. The message suggests a command.
+pub fn of_line(line: &[String], program: &clap::Command) -> Result<Option<String>, Failure> {
+    let first = line.iter().flat_map(|words| words.split_whitespace()).next().unwrap_or_default();
+    let Some(Verb { usage, about, .. }) = Verb::named(first) else {
+        return Err(Failure::usage(format!("`{first}` is not a command{}", suggestion(first, program))));
+    };
+    let is_asked = line.iter().any(|word| word == "--help" || word == "-h");
+    Ok(is_asked.then(|| fit(&format!("Usage: raftlab {usage}\n\n  {about}\n"))))
+}
+
+/// Returns the end of the error message for an unknown command.
+fn suggestion(word: &str, program: &clap::Command) -> String {
+    if let Some((_, hint)) = HINTS.iter().find(|(words, _)| words.contains(&word)) {
+        return format!("; try `raftlab {}`", hint.replace("WORD", word));
+    }
+    if library::SCENARIOS.iter().any(|(name, _)| *name == word) {
+        return format!("; try `raftlab run {word}`");
+    }
+    let commands = program.get_subcommands().map(clap::Command::get_name);
+    let similar = nearest(word, commands.chain(VERBS.iter().map(|verb| verb.name)));
+    similar.first().map_or(String::new(), |name| format!("; did you mean `raftlab {name}`?"))
+}

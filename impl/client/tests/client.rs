@@ -340,7 +340,7 @@ async fn a_server_reports_status_metrics_and_events() {
     assert_eq!(server.chaos().await.unwrap_err().code(), Some(Code::NotFound));
     let mut events = server.events().await.unwrap();
     let event = events.next().await.unwrap().unwrap();
-    assert_eq!((event.server.as_str(), event.kind.as_str(), event.term), ("n2", "leader", 4));
+    assert_eq!((event.server.as_str(), event.kind.name(), event.term), ("n2", "leader", 4));
     assert_eq!(events.next().await.unwrap(), None);
 }
 
@@ -360,7 +360,7 @@ async fn a_request_that_was_not_sent_had_no_effect() {
 
 #[tokio::test]
 async fn events_are_complete_wherever_the_stream_is_split() {
-    let event = r#"{"unix_us":1,"server":"n1","term":4,"kind":"leader","text":"n1 leads"}"#;
+    let event = r#"{"unix_us":1,"server":"n1","term":4,"kind":"leader","leader":"n1"}"#;
     let text = format!("data: {event}\r\n\r\n: a comment\ndata:{event}\n");
     let mut response = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n".to_string();
     for cut in 1..text.len() {
@@ -379,7 +379,7 @@ async fn events_are_complete_wherever_the_stream_is_split() {
     let mut events = server.events().await.unwrap();
     for at in 0..2 * (text.len() - 1) {
         let event = events.next().await.unwrap().unwrap_or_else(|| panic!("event {at} is missing"));
-        assert_eq!((event.server.as_str(), event.text.as_str()), ("n1", "n1 leads"));
+        assert_eq!((event.server.as_str(), event.leader()), ("n1", Some("n1")));
     }
     assert_eq!(events.next().await.unwrap(), None);
     drop(serving.join().unwrap());

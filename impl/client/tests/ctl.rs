@@ -311,7 +311,7 @@ fn watch_prints_the_events_of_all_servers() {
     assert_eq!(finished.exit, Some(0), "{finished:?}");
     let mut lines: Vec<_> = finished.stdout.lines().collect();
     lines.sort_unstable();
-    let line = |server: &str| format!("14:03:07.120406\t{server}\tterm 4\tleader\tn1 leads in term 4");
+    let line = |server: &str| format!("14:03:07.120406\t{server}\tterm 4\tleader\tn1 leads");
     assert_eq!(lines, [line("n1"), line("n2")]);
 }
 

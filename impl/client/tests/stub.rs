@@ -9,8 +9,10 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread;
 
+use raftlab_node::event::{Event, EventKind};
+use raftlab_node::role::Role;
 use raftlab_node::api::{
-    Code, ErrorDocument, EventDocument, KvRequest, KvResponse, Member, MemberRequest, Members, PeerStatus,
+    Code, ErrorDocument, Standing, KvRequest, KvResponse, Member, MemberRequest, Members, PeerStatus,
     SessionRequest, StatusDocument,
 };
 
@@ -339,7 +341,7 @@ impl State {
     fn members(&self) -> Members {
         let member = |(at, (server, standing)): (usize, &(String, &str))| Member {
             server: server.clone(),
-            standing: (*standing).into(),
+            standing: if *standing == "voter" { Standing::Voter } else { Standing::Learner },
             peer: Some(SocketAddr::from(([127, 0, 0, 1], 7001 + u16::try_from(at).unwrap()))),
             http: self.addresses.get(at).copied().filter(|_| !self.are_addresses_unknown),
         };
@@ -365,12 +367,11 @@ impl State {
                 (200, self.snapshot.clone())
             }
             "/events" => {
-                let event = EventDocument {
+                let event = Event {
                     unix_us: 482_587_120_406,
                     server: format!("n{}", server_index + 1),
                     term: 4,
-                    kind: "leader".into(),
-                    text: "n1 leads in term 4".into(),
+                    kind: EventKind::Leader { leader: "n1".into() },
                 };
                 (200, format!(": hello\n\ndata: {}\n\n", serde_json::to_string(&event).unwrap()).into())
             }
@@ -394,7 +395,7 @@ impl State {
             version: "0.1.0".into(),
             pid: 4711,
             uptime_ms: 61_000,
-            role: if leads { "leader" } else { "follower" }.into(),
+            role: if leads { Role::Leader } else { Role::Follower },
             term: 4,
             leader: self.leader.map(|leader| format!("n{}", leader + 1)),
             commit: 40,

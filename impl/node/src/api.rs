@@ -7,7 +7,7 @@
 //! | `POST /v1/members` | [`MemberRequest`] | [`Members`] |
 //! | `GET /v1/snapshot` | | the current store, in the snapshot format |
 //! | `GET /status` | | [`StatusDocument`] |
-//! | `GET /events` | | server-sent [`EventDocument`]s |
+//! | `GET /events` | | server-sent [`Event`](crate::event::Event)s |
 //! | `GET /livez`, `GET /readyz` | | `ok`, or 503 with the reason |
 //! | `GET /metrics` | | metrics in the Prometheus text format |
 //! | `GET /v1/chaos` | | [`ChaosDocument`] |
@@ -21,6 +21,7 @@ use std::net::SocketAddr;
 use serde::{Deserialize, Serialize};
 
 use crate::chaos::FaultCount;
+use crate::role::Role;
 
 /// Request to the key-value store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -200,12 +201,36 @@ pub struct Members {
 pub struct Member {
     /// Name of the server.
     pub server: String,
-    /// `voter` or `learner`.
-    pub standing: String,
+    /// Voter or learner.
+    pub standing: Standing,
     /// Address for other servers, if known.
     pub peer: Option<SocketAddr>,
     /// Address for clients, if known.
     pub http: Option<SocketAddr>,
+}
+
+/// Standing of a member in the cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::Display)]
+#[serde(rename_all = "lowercase")]
+#[strum(serialize_all = "lowercase")]
+pub enum Standing {
+    /// The member votes, and counts for commits.
+    Voter,
+    /// The member only receives the log (dissertation 4.2.1).
+    Learner,
+}
+
+impl Members {
+    /// Returns the standing of `server`, if it is a member.
+    pub fn standing(&self, server: &str) -> Option<Standing> {
+        self.members.iter().find(|member| member.server == server).map(|member| member.standing)
+    }
+
+    /// Returns the names of the voters.
+    pub fn voters(&self) -> impl Iterator<Item = &str> {
+        let voters = self.members.iter().filter(|member| member.standing == Standing::Voter);
+        voters.map(|member| member.server.as_str())
+    }
 }
 
 /// Status of a server.
@@ -221,8 +246,8 @@ pub struct StatusDocument {
     pub pid: u32,
     /// Time since the server started, in milliseconds.
     pub uptime_ms: u64,
-    /// `follower`, `pre-candidate`, `candidate` or `leader`.
-    pub role: String,
+    /// Current role.
+    pub role: Role,
     /// Current term.
     pub term: u64,
     /// Current leader, if this server knows it.
@@ -264,21 +289,6 @@ pub struct PeerStatus {
     pub heard_ms_ago: Option<u64>,
     /// Mean round-trip time in microseconds, if known.
     pub round_trip_us: Option<u64>,
-}
-
-/// Event on a server.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct EventDocument {
-    /// Wall-clock time in microseconds since 1970.
-    pub unix_us: u64,
-    /// Name of the server.
-    pub server: String,
-    /// Current term of the server.
-    pub term: u64,
-    /// Kind of event: `role`, `leader`, `members`, `snapshot`, `restored`, `truncated` or `fault`.
-    pub kind: String,
-    /// Description for people.
-    pub text: String,
 }
 
 /// Active faults, and how often each kind was injected.

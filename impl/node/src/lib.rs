@@ -30,6 +30,7 @@
 //! | [`timers`], [`clock`] | timeouts, and a clock that faults can distort |
 //! | [`journal`] | recording of every input of the core, for replay |
 //! | [`status`], [`role`] | state of a server, and why it took its role |
+//! | [`event`] | events of a server, as values |
 //! | [`traffic`], [`syncs`] | counters for network and disk |
 //! | [`metrics`] | all of these as one JSON document, and as a Prometheus page |
 //! | [`api`] | request and response bodies of the HTTP API |
@@ -51,6 +52,7 @@ pub mod api;
 pub mod chaos;
 pub mod clock;
 pub mod disk;
+pub mod event;
 pub mod journal;
 pub mod kv;
 pub mod metrics;

@@ -5,10 +5,10 @@ mod page;
 
 use std::sync::Arc;
 
-use raftlab_core::{NodeId, Progress, ReadMode, Standing};
+use raftlab_core::{NodeId, Progress, ReadMode};
 
 pub use self::page::page;
-use crate::api::{Member, Members, PeerStatus, StatusDocument};
+use crate::api::{Member, Members, PeerStatus, Standing, StatusDocument};
 use crate::chaos::FaultCounters;
 use crate::peers::Peers;
 use crate::status::Status;
@@ -59,7 +59,7 @@ impl Metrics {
             version: env!("CARGO_PKG_VERSION").into(),
             pid: self.pid.unwrap_or(0),
             uptime_ms: self.now_us.saturating_sub(self.started_us) / 1000,
-            role: status.role.into(),
+            role: status.role,
             term: status.term.0,
             leader: status.leader.map(|leader| leader.to_string()),
             commit: status.commit.0,
@@ -98,13 +98,9 @@ impl Metrics {
 pub fn members(status: &Status, addresses: &Peers) -> Members {
     let member = |server: NodeId| {
         let address = addresses.get(server);
-        let standing = match status.membership.standing(server) {
-            Standing::Voter => "voter",
-            Standing::Learner | Standing::NonMember => "learner",
-        };
         Member {
             server: server.to_string(),
-            standing: standing.into(),
+            standing: if status.membership.voters().contains(server) { Standing::Voter } else { Standing::Learner },
             peer: address.map(|address| address.peer),
             http: address.and_then(|address| address.http),
         }

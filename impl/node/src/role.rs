@@ -1,11 +1,47 @@
-//! Names of roles, and reasons for changes of role, for people.
+//! Roles, and the reasons why a server changes its role.
 
 use std::fmt;
 
-use raftlab_core::{Body, Input, NodeId, Raft, Role, Term, Timer};
+use raftlab_core::{Body, Input, NodeId, Raft, Term, Timer};
+use serde::{Deserialize, Serialize};
+use strum::{EnumString, IntoStaticStr, VariantArray};
 
-/// Reason why a server took its current role.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+/// Role of a server, without the state that the core keeps for it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(strum::Display, EnumString, IntoStaticStr, VariantArray)]
+#[serde(rename_all = "kebab-case")]
+#[strum(serialize_all = "kebab-case")]
+pub enum Role {
+    /// Follows a leader, or waits for one.
+    Follower,
+    /// Asks whether it could win an election.
+    PreCandidate,
+    /// Asks for votes.
+    Candidate,
+    /// Leads its term.
+    Leader,
+}
+
+impl Role {
+    /// Returns the current role of a core.
+    pub fn of(raft: &Raft) -> Role {
+        match raft.role() {
+            raftlab_core::Role::Follower { .. } => Role::Follower,
+            raftlab_core::Role::PreCandidate { .. } => Role::PreCandidate,
+            raftlab_core::Role::Candidate { .. } => Role::Candidate,
+            raftlab_core::Role::Leader { .. } => Role::Leader,
+        }
+    }
+
+    /// Returns the name of the role in events and metrics.
+    pub fn name(self) -> &'static str {
+        self.into()
+    }
+}
+
+/// Reason why a server took its current role. The logs of other systems do not always name the other server.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum RoleReason {
     /// The process has started.
     #[default]
@@ -15,13 +51,13 @@ pub enum RoleReason {
     /// A majority granted this server's pre-vote.
     PreVotes,
     /// The named leader transferred leadership to this server.
-    Transfer(NodeId),
+    Transfer(Option<NodeId>),
     /// A majority voted for this server.
     Votes,
     /// The named server sent a message from this newer term.
-    NewerTerm(NodeId, Term),
+    NewerTerm(Option<NodeId>, Term),
     /// The named server leads the current term.
-    Follows(NodeId),
+    Follows(Option<NodeId>),
     /// This server voted for the named candidate.
     VotedFor(NodeId),
     /// This server was the leader, but did not hear from a majority.
@@ -30,11 +66,18 @@ pub enum RoleReason {
     StalledDisk,
     /// This server was the leader, but its removal is committed.
     Removed,
+    /// This server was the leader, but a follower answered with a newer term, which this server adopts only later
+    /// (hashicorp/raft).
+    FollowerHasNewerTerm,
+    /// This server was the leader, but could not write its log (hashicorp/raft).
+    FailedDisk,
+    /// The log of another system gives no reason.
+    Unknown,
 }
 
 /// Facts saved before a step, to explain afterwards why the server's role or term changed.
 pub(crate) struct Before {
-    role: &'static str,
+    role: Role,
     term: Term,
     input: Trigger,
 }
@@ -58,67 +101,61 @@ impl Before {
             Input::Receive { from, .. } => Trigger::Message(*from),
             Input::Timeout(Timer::Quorum) => Trigger::Quorum(matches!(
                 raft.role(),
-                Role::Leader { own_match, quorum, .. } if quorum.awaited.is_some_and(|awaited| awaited > *own_match)
+                raftlab_core::Role::Leader { own_match, quorum, .. } if quorum.awaited.is_some_and(|awaited| awaited > *own_match)
             )),
             _ => Trigger::Other,
         };
-        Before { role: role_name(raft.role()), term: raft.term(), input }
+        Before { role: Role::of(raft), term: raft.term(), input }
     }
 
     /// Returns why the step changed the role or the term, or `None` if it changed neither.
     pub(crate) fn reason(&self, after: &Raft) -> Option<RoleReason> {
-        if (self.role, self.term) == (role_name(after.role()), after.term()) {
+        if (self.role, self.term) == (Role::of(after), after.term()) {
             return None;
         }
-        Some(match (after.role(), self.input) {
-            (Role::Leader { .. }, _) => RoleReason::Votes,
-            (Role::Candidate { .. }, Trigger::TimeoutNow(leader)) => RoleReason::Transfer(leader),
-            (Role::Candidate { .. }, _) if self.role == "pre-candidate" => RoleReason::PreVotes,
-            (Role::Candidate { .. } | Role::PreCandidate { .. }, _) => RoleReason::NoLeader,
-            (Role::Follower { .. }, Trigger::Message(from) | Trigger::TimeoutNow(from)) => {
+        Some(match (Role::of(after), self.input) {
+            (Role::Leader, _) => RoleReason::Votes,
+            (Role::Candidate, Trigger::TimeoutNow(leader)) => RoleReason::Transfer(Some(leader)),
+            (Role::Candidate, _) if self.role == Role::PreCandidate => RoleReason::PreVotes,
+            (Role::Candidate | Role::PreCandidate, _) => RoleReason::NoLeader,
+            (Role::Follower, Trigger::Message(from) | Trigger::TimeoutNow(from)) => {
                 if after.term() > self.term {
-                    RoleReason::NewerTerm(from, after.term())
+                    RoleReason::NewerTerm(Some(from), after.term())
                 } else if after.leader() == Some(from) {
-                    RoleReason::Follows(from)
+                    RoleReason::Follows(Some(from))
                 } else if after.voted_for() == Some(from) {
                     RoleReason::VotedFor(from)
                 } else {
                     RoleReason::Removed
                 }
             }
-            (Role::Follower { .. }, Trigger::Quorum(true)) => RoleReason::StalledDisk,
-            (Role::Follower { .. }, Trigger::Quorum(false)) => RoleReason::NoMajority,
-            (Role::Follower { .. }, _) => RoleReason::Removed,
+            (Role::Follower, Trigger::Quorum(true)) => RoleReason::StalledDisk,
+            (Role::Follower, Trigger::Quorum(false)) => RoleReason::NoMajority,
+            (Role::Follower, _) => RoleReason::Removed,
         })
     }
 }
 
 impl fmt::Display for RoleReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let name = |server: &Option<NodeId>| server.map_or("another server".into(), |server| server.to_string());
         match self {
             RoleReason::Started => f.write_str("it has started"),
             RoleReason::NoLeader => f.write_str("it hears from no leader (§5.2)"),
             RoleReason::PreVotes => f.write_str("a majority would vote for it (dissertation 9.6)"),
             RoleReason::Transfer(leader) => {
-                write!(f, "{leader} transfers leadership to it (dissertation 3.10)")
+                write!(f, "{} transfers leadership to it (dissertation 3.10)", name(leader))
             }
             RoleReason::Votes => f.write_str("a majority voted for it (§5.2)"),
-            RoleReason::NewerTerm(from, term) => write!(f, "{from} is in term {term} (§5.1)"),
-            RoleReason::Follows(leader) => write!(f, "{leader} leads this term (§5.2)"),
+            RoleReason::NewerTerm(from, term) => write!(f, "{} is in term {term} (§5.1)", name(from)),
+            RoleReason::Follows(leader) => write!(f, "{} leads this term (§5.2)", name(leader)),
             RoleReason::VotedFor(candidate) => write!(f, "it voted for {candidate} (§5.2)"),
             RoleReason::NoMajority => f.write_str("it hears from no majority (dissertation 6.2)"),
             RoleReason::StalledDisk => f.write_str("its disk finishes no write (dissertation 6.2)"),
             RoleReason::Removed => f.write_str("its removal is committed (dissertation 4.2.2)"),
+            RoleReason::FollowerHasNewerTerm => f.write_str("a follower has a newer term (§5.1)"),
+            RoleReason::FailedDisk => f.write_str("its disk failed"),
+            RoleReason::Unknown => f.write_str("its log gives no reason"),
         }
-    }
-}
-
-/// Returns the name of a role.
-pub fn role_name(role: &Role) -> &'static str {
-    match role {
-        Role::Follower { .. } => "follower",
-        Role::PreCandidate { .. } => "pre-candidate",
-        Role::Candidate { .. } => "candidate",
-        Role::Leader { .. } => "leader",
     }
 }

@@ -3,9 +3,10 @@
 
 use raftlab_core::{Index, Membership, NodeId, Progress, Term};
 
+use crate::event::EventKind;
 use crate::node::{Counters, Node};
 use crate::peers::Peers;
-use crate::role::{RoleReason, role_name};
+use crate::role::{Role, RoleReason};
 use crate::timers::Timing;
 
 /// Status of a server, taken when its core's thread was last idle.
@@ -16,7 +17,7 @@ pub struct Status {
     /// Current term.
     pub term: Term,
     /// Current role.
-    pub role: &'static str,
+    pub role: Role,
     /// Reason for this role.
     pub role_reason: RoleReason,
     /// Current leader, if this server knows it.
@@ -61,7 +62,7 @@ impl Status {
         Status {
             server: raft.id(),
             term: raft.term(),
-            role: role_name(raft.role()),
+            role: Role::of(raft),
             role_reason: node.replica().role_reason(),
             leader: raft.leader(),
             commit: raft.commit(),
@@ -91,35 +92,27 @@ impl Status {
             && self.membership == other.membership
     }
 
-    /// Returns the events between this status and the later one, `after`: their kind, and a description.
-    pub fn changes(&self, after: &Status) -> Vec<(&'static str, String)> {
+    /// Returns the events between this status and the later one, `after`.
+    pub fn changes(&self, after: &Status) -> Vec<EventKind> {
         let mut changes = Vec::new();
-        let Status { term, role, role_reason, .. } = after;
-        if (self.role, self.term) != (*role, *term) {
-            let change = match self.role {
-                same if same == *role => format!("{role} moves to"),
-                old => format!("{old} ⇨ {role} in"),
-            };
-            changes.push(("role", format!("{change} term {term}: {role_reason}")));
+        if (self.role, self.term) != (after.role, after.term) {
+            changes.push(EventKind::Role { from: self.role, to: after.role, reason: after.role_reason });
         }
         if let Some(leader) = after.leader
-            && (self.leader, self.term) != (Some(leader), *term)
+            && (self.leader, self.term) != (Some(leader), after.term)
         {
-            changes.push(("leader", format!("{leader} leads")));
+            changes.push(EventKind::Leader { leader: leader.to_string() });
         }
         if self.membership != after.membership {
-            changes.push(("members", format!("{} since {}", after.membership, after.membership_at)));
+            let (members, since) = (after.membership.clone(), Some(after.membership_at.0));
+            changes.push(EventKind::Members { members, since });
         }
         if self.counters.snapshots_installed != after.counters.snapshots_installed {
-            changes.push(("restored", format!("installed the leader's snapshot up to {}", after.base)));
+            changes.push(EventKind::Restored { through: Some(after.base.0) });
         }
         if self.counters.truncated < after.counters.truncated {
-            let count = after.counters.truncated - self.counters.truncated;
-            let entries = if count == 1 { "entry" } else { "entries" };
-            changes.push((
-                "truncated",
-                format!("{count} uncommitted {entries} truncated: conflict with the leader's log (§5.3)"),
-            ));
+            let count = Some(after.counters.truncated - self.counters.truncated);
+            changes.push(EventKind::Truncated { count, from: None });
         }
         changes
     }

@@ -39,6 +39,7 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use raftlab_core::{Config, Message, NodeId, Span, Term, Time};
+use raftlab_node::event::EventKind;
 use raftlab_node::amnesia::{Amnesia, AmnesiaGuard};
 use raftlab_node::chaos::{ChaosRequest, DiskFault, FaultCounters};
 use raftlab_node::clock::Clock;
@@ -54,6 +55,7 @@ use raftlab_node::wal::{Identity, OpenError, Opened, Recovery, SEGMENT_BYTES, Wa
 use raftlab_node::wire::{Codec, Key, Limits};
 
 use self::core_thread::{Core, Disk};
+pub(crate) use self::shared::log_event;
 pub use self::error::{ChaosError, EndError, Rejected, StartError};
 use self::inbox::Inbox;
 use self::inputs::{Inputs, SendError};
@@ -443,8 +445,7 @@ impl Handle {
         if !request.has_valid_durations() {
             return Err(ChaosError::TooLong);
         }
-        tracing::warn!(?request, "injecting a fault");
-        self.shared.emit(self.status().term, "fault", format!("{request:?}"));
+        self.shared.emit(self.status().term, EventKind::Fault { request: request.clone() });
         match request {
             ChaosRequest::Link { link, .. } if !link.is_valid() => return Err(ChaosError::Link),
             ChaosRequest::Link { peer, direction, link } => {

@@ -17,6 +17,8 @@ use std::thread;
 use std::time::Duration;
 
 use clap::Parser;
+use raftlab_core::{NodeId, Term};
+use raftlab_node::event::EventKind;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
 use tracing::info;
@@ -27,7 +29,7 @@ use tracing_subscriber::util::SubscriberInitExt;
 use self::flags::LogFormat;
 pub use self::flags::{Flags, MAX_ENTRIES, RaftFlags, cluster_id};
 use crate::http::{self, App};
-use crate::process::{EndError, Handle, Process, StartError};
+use crate::process::{EndError, Handle, Process, StartError, log_event};
 
 /// Time for clients to read responses in progress when the server stops.
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(300);
@@ -118,9 +120,10 @@ fn run(flags: &Flags) -> Result<(), Failure> {
     let listener =
         http::listen(http_address).map_err(io(&format!("cannot listen for clients on {http_address}")))?;
     let options = flags.options()?;
-    let server_cell = stop_when_asked(flags.until_stdin_closes).map_err(io("cannot handle signals"))?;
     let (cluster, reads) = (options.cluster, options.config.features().reads);
     let (server, address) = (options.config.id(), options.address);
+    let server_cell = stop_when_asked(server, flags.until_stdin_closes).map_err(io("cannot handle signals"))?;
+    log_panics(server);
     let process = Process::start(options)?;
     let recovery = process.recovery();
     info!(
@@ -144,13 +147,22 @@ fn run(flags: &Flags) -> Result<(), Failure> {
     Ok(end?)
 }
 
+/// Logs each panic as an event, after its usual message. The event has term 0: a panicking thread must take no lock.
+fn log_panics(server: NodeId) {
+    let print = std::panic::take_hook();
+    std::panic::set_hook(Box::new(move |panic| {
+        print(panic);
+        log_event(server, Term(0), EventKind::Panicked { message: panic.to_string().replace('\n', " ") });
+    }));
+}
+
 /// Stops the server on SIGTERM and Ctrl-C. With `until_stdin_closes`, also when stdin closes: a supervisor holds the
 /// other end of that pipe, which closes however the supervisor ends.
 ///
 /// The caller puts the server into the returned cell as soon as it runs. If the process still runs [`STOP_TIMEOUT`]
 /// after the signal, it exits without waiting any longer: the core may be paused, the disk may stall, or the start
 /// may hang.
-fn stop_when_asked(until_stdin_closes: bool) -> io::Result<Arc<OnceLock<Handle>>> {
+fn stop_when_asked(name: NodeId, until_stdin_closes: bool) -> io::Result<Arc<OnceLock<Handle>>> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     // From here on, the signals no longer kill the process by themselves.
     let context = runtime.enter();
@@ -176,7 +188,8 @@ fn stop_when_asked(until_stdin_closes: bool) -> io::Result<Arc<OnceLock<Handle>>
         });
         // Even logging can block, if nothing reads stderr.
         thread::spawn(move || {
-            info!("shutdown requested: {reason}");
+            let term = started.get().map_or(Term(0), |server| server.status().term);
+            log_event(name, term, EventKind::Stopping { signal: reason.into() });
             started.wait().stop();
         });
         thread::sleep(STOP_TIMEOUT);

@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering;
 use std::sync::mpsc::channel;
 use std::time::{Duration, Instant};
 
+use raftlab_node::role::Role;
 use raftlab_core::{Config, Features, NodeId, Request, Sequence, SessionId, Span, Voters};
 use raftlab_node::chaos::{ChaosRequest, DiskFault};
 use raftlab_node::kv::{Bytes, Command, Operation, Outcome};
@@ -81,7 +82,7 @@ impl Cluster {
 
     fn leader(&self) -> Option<u64> {
         let statuses = self.running.iter().flatten().map(|process| process.handle().status());
-        let leaders = statuses.filter(|status| status.role == "leader");
+        let leaders = statuses.filter(|status| status.role == Role::Leader);
         leaders.max_by_key(|status| status.term).map(|status| status.server.0)
     }
 
@@ -285,7 +286,7 @@ fn the_address_of_an_unknown_server_is_learned_from_its_datagrams() {
     options[0].peers = Peers::default();
     let running = options.map(|options| Process::start(options).unwrap());
     let end = Instant::now() + Duration::from_secs(20);
-    while !running.iter().any(|process| process.handle().status().role == "leader") {
+    while !running.iter().any(|process| process.handle().status().role == Role::Leader) {
         assert!(Instant::now() < end, "no leader was elected");
         std::thread::sleep(Duration::from_millis(10));
     }
@@ -311,7 +312,7 @@ fn waiting_clients_are_released_when_the_server_stops() {
             std::thread::sleep(Duration::from_millis(5));
         }
     };
-    wait_until(&|| handle.status().role == "leader");
+    wait_until(&|| handle.status().role == Role::Leader);
     let stall = DiskFault { stall: true, ..DiskFault::default() };
     let token = Key::read(&dir.join("key")).unwrap().fault_token();
     handle.inject_fault(&ChaosRequest::Disk { disk: stall }, Some(&token)).unwrap();

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raftlab_core::{Body, Index, Message, NodeId, Raft, Role, Span, Term, Time, Timer};
+use raftlab_node::event::EventKind;
 use raftlab_node::amnesia::{Amnesia, Claims};
 use raftlab_node::chaos::{DiskFault, Fault, FaultCounters};
 use raftlab_node::disk::MemoryDisk;
@@ -104,8 +105,8 @@ pub struct Outgoing {
     /// Time until the disk finishes the write that has just started. `None` if no write has started, or the disk
     /// stalls.
     pub disk: Option<Span>,
-    /// Events to show to the user, such as a new leader: the term, the kind, and a description.
-    pub events: Vec<(Term, &'static str, String)>,
+    /// Events to show to the user, such as a new leader: each with the term.
+    pub events: Vec<(Term, EventKind)>,
     /// Error that ended the process.
     pub ended: Option<EndError>,
 }
@@ -360,7 +361,7 @@ impl Incarnation {
         }
         let status = Status::of(&self.host.node);
         let changes = self.status.changes(&status).into_iter();
-        out.events.extend(changes.map(|(kind, text)| (status.term, kind, text)));
+        out.events.extend(changes.map(|kind| (status.term, kind)));
         (self.seen, self.status) = (seen, status);
     }
 

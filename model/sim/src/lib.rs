@@ -69,6 +69,6 @@ pub use self::client::{ClientId, ClientRequest, ClientResponse, FinishedRequest}
 pub use self::host::Host;
 pub use self::host_bugs::{HostBugs, NoBugs};
 pub use self::physics::{Durations, Latency};
-pub use self::server::{JoinMode, Refusal, ServerEvent, Spec};
+pub use self::server::{JoinMode, Refusal, Spec};
 pub use self::watch::{NoObserver, WorldObserver};
 pub use self::world::World;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use raftlab_core::{Config, ConfigError, Features, Index, NodeId, Span, Term, Time, Voters, Write};
+use raftlab_core::{Config, ConfigError, Features, Index, NodeId, Span, Time, Voters, Write};
 use raftlab_node::chaos::{DiskFault, Fault, FaultCounters, Links};
 use raftlab_node::clock::Clock;
 use raftlab_node::disk::{self, MemoryDisk};
@@ -62,21 +62,6 @@ pub enum JoinMode {
     InitialVoters(Vec<NodeId>),
     /// The server joins an existing cluster.
     Joining,
-}
-
-/// An event at a server, such as a new leader, described for the user.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ServerEvent {
-    /// Time of the event on the simulator's clock, not the server's own.
-    pub at: Time,
-    /// Server.
-    pub server: NodeId,
-    /// Term of the server.
-    pub term: Term,
-    /// Kind of event, as real servers name it.
-    pub kind: &'static str,
-    /// Description in one sentence.
-    pub text: String,
 }
 
 /// Reason why a server does not run although it should, if an injected fault explains it.

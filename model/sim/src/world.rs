@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use raftlab_core::{Config, Index, Message, NodeId, Span, Time};
+use raftlab_node::event::{self, EventKind};
 use raftlab_node::node::{Event, Request};
 use raftlab_node::status::Status;
 use raftlab_node::wire::Received;
@@ -26,7 +27,7 @@ use crate::host_bugs::{HostBugs, NoBugs};
 use crate::incarnation::{Incarnation, Input, Outgoing};
 use crate::physics::Durations;
 use crate::queue::Queue;
-use crate::server::{JoinMode, Server, ServerEvent, Spec};
+use crate::server::{JoinMode, Server, Spec};
 use crate::watch::WorldObserver;
 
 /// A function that changes a core's configuration before the server starts, for example to disable a rule.
@@ -44,7 +45,7 @@ pub struct World {
     rng: ChaCha8Rng,
     servers: BTreeMap<NodeId, Server>,
     clients: Clients,
-    notes: Vec<ServerEvent>,
+    notes: Vec<event::Event>,
     watch: Box<dyn WorldObserver>,
     fingerprint: DefaultHasher,
     events: u64,
@@ -160,8 +161,8 @@ impl World {
         print.finish()
     }
 
-    /// Returns what has happened at the servers since the last call, described for people.
-    pub fn take_events(&mut self) -> Vec<ServerEvent> {
+    /// Returns what has happened at the servers since the last call. Their times are virtual.
+    pub fn take_events(&mut self) -> Vec<event::Event> {
         std::mem::take(&mut self.notes)
     }
 
@@ -405,25 +406,25 @@ impl World {
             let (through, state) = (store.applied().index, store.snapshot().into());
             let event = Scheduled::SnapshotReady { server: id, incarnation, through, state };
             self.queue.push(self.now.after(took), event);
-            self.note(id, "snapshot", format!("a snapshot up to {through} was made"));
+            self.note(id, EventKind::Snapshot { through: through.0 });
         }
         if let Some(took) = disk {
             self.queue.push(self.now.after(took), Scheduled::DiskFinished { server: id, incarnation });
         }
-        for (term, kind, text) in events {
-            self.notes.push(ServerEvent { at: self.now, server: id, term, kind, text });
+        for (term, kind) in events {
+            self.notes.push(event::Event { unix_us: self.now.0, server: id.to_string(), term: term.0, kind });
         }
         if let Some(error) = ended {
-            self.note(id, "ended", error.to_string());
+            self.note(id, EventKind::Ended { error: error.to_string() });
             self.servers.entry(id).and_modify(|server| server.note_end(&error));
             self.kill(id);
         }
     }
 
-    fn note(&mut self, server: NodeId, kind: &'static str, text: String) {
+    fn note(&mut self, server: NodeId, kind: EventKind) {
         let node = self.servers.get(&server).and_then(Server::node);
         let term = node.map(|node| node.replica().raft().term()).unwrap_or_default();
-        self.notes.push(ServerEvent { at: self.now, server, term, kind, text });
+        self.notes.push(event::Event { unix_us: self.now.0, server: server.to_string(), term: term.0, kind });
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use raftlab_node::role::Role;
 use raftlab_core::{Change, NodeId};
 use raftlab_node::chaos::LinkFault;
 use raftlab_node::kv::Operation;
@@ -130,7 +131,7 @@ fn an_old_copy_is_refused_however_much_it_has_written_since() {
     world.start(victim).unwrap();
     run_for(&mut world, SECOND);
     assert_eq!(refusal(&world, victim), Some(Refusal::Amnesia));
-    assert_eq!(world.status(leader).unwrap().role, "leader");
+    assert_eq!(world.status(leader).unwrap().role, Role::Leader);
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use raftlab_node::role::Role;
 use raftlab_core::{Features, Lease, NodeId, ReadMode, Span, Time};
 use raftlab_node::chaos::{DiskFault, Fault, LinkFault};
 use raftlab_node::kv::{Bytes, Operation, Response};
@@ -139,7 +140,7 @@ fn a_crashed_leader_is_replaced() {
     assert!(second != first && world.status(second).unwrap().term > term);
     let notes = world.take_events();
     let became_leader =
-        |note: &&raftlab_sim::ServerEvent| note.kind == "role" && note.text.contains("⇨ leader");
+        |note: &&raftlab_node::event::Event| note.role() == Some(Role::Leader);
     assert_eq!(notes.iter().filter(became_leader).count(), 2, "{notes:?}");
 }
 
@@ -173,7 +174,7 @@ fn a_partitioned_leader_is_replaced_and_steps_down() {
     run_for(&mut world, 4 * SECOND);
     let second = leader(&world).unwrap();
     assert_ne!(second, first);
-    assert_eq!(world.status(first).unwrap().role, "pre-candidate");
+    assert_eq!(world.status(first).unwrap().role, Role::PreCandidate);
     assert!(world.server(first).unwrap().fired.count(Fault::LinkCut) > 0);
     world.heal();
     run_for(&mut world, 2 * SECOND);
@@ -202,7 +203,7 @@ fn a_paused_server_catches_up_afterwards() {
     let second = leader(&world).unwrap();
     assert!(world.status(first).is_none() && second != first);
     run_for(&mut world, 200 * MS);
-    assert_eq!(world.status(first).unwrap().role, "follower");
+    assert_eq!(world.status(first).unwrap().role, Role::Follower);
 }
 
 #[test]

@@ -31,6 +31,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
+use raftlab_node::role::Role;
 use raftlab_check::failure::Failure;
 use raftlab_check::verdict::exit;
 use raftlab_client::client::Server as Connection;
@@ -160,7 +161,7 @@ impl<S: System> Processes<S> {
     async fn observe(&self, name: NodeId, connection: &mut Connection) -> Option<StatusDocument> {
         let status = S::status(self, name, connection).await?;
         let mut leader = lock(&self.leader);
-        if status.role == "leader" && status.term >= leader.0 {
+        if status.role == Role::Leader && status.term >= leader.0 {
             *leader = (status.term, Some(name));
         }
         Some(status)

@@ -8,7 +8,8 @@ use std::sync::{Mutex, MutexGuard};
 use raftlab_check::failure::Failure;
 use raftlab_check::nearest::unknown;
 use raftlab_core::NodeId;
-use raftlab_node::api::{EventDocument, StatusDocument};
+use raftlab_node::api::StatusDocument;
+use raftlab_node::event::{Event, EventKind};
 use raftlab_node::journal;
 use tokio::sync::watch;
 
@@ -226,12 +227,11 @@ impl Recording {
 
     /// Records an event that a server reported, and usually logs it for people. Not logged are faults, because the run
     /// itself logs them, events that name the leader, and configurations that another server has reported before.
-    pub fn add_event(&self, at_us: u64, event: EventDocument) {
-        let EventDocument { server, kind, text, .. } = &event;
-        match kind.as_str() {
-            "fault" | "leader" => {}
-            "members" => self.narrator.say_members(server, text),
-            _ => self.narrator.say(server, text),
+    pub fn add_event(&self, at_us: u64, event: Event) {
+        match &event.kind {
+            EventKind::Fault { .. } | EventKind::Leader { .. } => {}
+            EventKind::Members { .. } => self.narrator.say_members(&event.server, &event.to_string()),
+            _ => self.narrator.say(&event.server, &event.to_string()),
         }
         self.files.events.add(&EventLine { at_us, event });
     }

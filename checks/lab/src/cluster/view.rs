@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use raftlab_node::api::Standing;
+use raftlab_node::role::Role;
 use raftlab_core::NodeId;
 use raftlab_node::api::StatusDocument;
 use raftlab_node::peers::server_name;
@@ -34,7 +36,7 @@ impl View {
     /// Returns how many servers are leaders and heard from a majority of the voters that they know during the last
     /// `moments`.
     pub fn leaders_heard_within(&self, moments: Duration) -> usize {
-        self.statuses().filter(|status| status.role == "leader" && hears_majority(status, moments)).count()
+        self.statuses().filter(|status| status.role == Role::Leader && hears_majority(status, moments)).count()
     }
 
     /// Returns whether a running server has a majority behind it, or may have one because some servers do not answer.
@@ -48,13 +50,13 @@ impl View {
             };
             let voters = self.0.iter().filter(|(voter, _)| is_voter(known, &voter.to_string()));
             let behind = voters.filter(|(_, status)| status.as_ref().is_none_or(may_follow)).count();
-            own.as_ref().is_none_or(|own| own.role == "leader") && behind >= known.members.quorum
+            own.as_ref().is_none_or(|own| own.role == Role::Leader) && behind >= known.members.quorum
         })
     }
 
     /// Returns the status of the server with the highest term among those that call themselves leaders.
     pub fn highest(&self) -> Option<&StatusDocument> {
-        self.statuses().filter(|status| status.role == "leader").max_by_key(|status| status.term)
+        self.statuses().filter(|status| status.role == Role::Leader).max_by_key(|status| status.term)
     }
 
     /// Returns the status of the leader.
@@ -80,5 +82,5 @@ fn hears_majority(leader: &StatusDocument, moments: Duration) -> bool {
 
 fn is_voter(leader: &StatusDocument, server: &str) -> bool {
     let members = &leader.members.members;
-    members.iter().any(|member| member.server == server && member.standing == "voter")
+    members.iter().any(|member| member.server == server && member.standing == Standing::Voter)
 }

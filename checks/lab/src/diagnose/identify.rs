@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use raftlab_node::api::EventDocument;
+use raftlab_node::event::{Event, EventKind};
+use raftlab_node::role::RoleReason;
 
 use super::input::Input;
 use super::logs::Log;
@@ -50,12 +51,11 @@ pub fn complete(input: &mut Input, logs: Vec<Log>) {
             .iter()
             .any(|event| leads(event) && event.event.term == term && event.event.server == *server);
         if !is_known {
-            let event = EventDocument {
+            let event = Event {
                 unix_us: at_us,
                 server: server.clone(),
                 term,
-                kind: "role".into(),
-                text: Role::Leader.name().into(),
+                kind: EventKind::Role { from: Role::Candidate, to: Role::Leader, reason: RoleReason::Votes },
             };
             input.events.push(EventLine { at_us, event });
         }

@@ -5,6 +5,7 @@ use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+use raftlab_node::event::EventKind;
 use raftlab_check::failure::Failure;
 use raftlab_client::client::endpoints;
 
@@ -151,7 +152,7 @@ pub fn directory(dir: &Path) -> Result<Input, Failure> {
         return Err(Failure::data(format!("{}/{first}{more}", dir.display())));
     }
     // A production system has no events about injected faults.
-    input.events.retain(|event| event.event.kind != "fault");
+    input.events.retain(|event| !matches!(event.event.kind, EventKind::Fault { .. }));
     input.read.push(format!(
         "{} samples, {} events, {} seconds of load in {}",
         input.samples.len(),

@@ -4,7 +4,8 @@
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
-use raftlab_node::api::EventDocument;
+use raftlab_node::event::{Event, EventKind};
+use raftlab_node::role::RoleReason;
 use serde_json::Value;
 
 use super::systems::System;
@@ -181,10 +182,10 @@ impl Log {
                 if !self.ids.iter().any(|known| known == id) {
                     self.ids.push((*id).to_string());
                 }
-                Role::of(role)
+                role.parse().ok()
             }
             // hashicorp/raft: `entering leader state`.
-            _ => after("entering").and_then(Role::of),
+            _ => after("entering").and_then(|role| role.parse().ok()),
         };
         let elected = after("leader").filter(|_| text.contains("elected leader"));
         let leader = elected.or_else(|| after("to").filter(|_| text.contains("changed leader from")));
@@ -197,12 +198,12 @@ impl Log {
         }
         let Some(role) = role else { return };
         *term = said.unwrap_or(*term);
-        let event = EventDocument {
+        let from = self.events.last().and_then(EventLine::role).unwrap_or(Role::Follower);
+        let event = Event {
             unix_us: at_us,
             server: String::new(),
             term: *term,
-            kind: "role".into(),
-            text: role.name().into(),
+            kind: EventKind::Role { from, to: role, reason: RoleReason::Unknown },
         };
         self.events.push(EventLine { at_us, event });
     }

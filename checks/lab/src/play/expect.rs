@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::time::Duration;
 
+use raftlab_node::role::Role;
+use raftlab_node::api::Standing;
 use raftlab_node::api::StatusDocument;
 
 use super::members::voters_of;
@@ -50,7 +52,7 @@ impl Before {
             let state = (leader.term, voters_of(leader));
             self.appended = self.appended.filter(|(seen, _)| *seen == state).or(Some((state, leader.last)));
         }
-        let are_rivals = view.statuses().filter(|status| status.role == "leader").count() > 1;
+        let are_rivals = view.statuses().filter(|status| status.role == Role::Leader).count() > 1;
         self.rivals_since = are_rivals.then(|| self.rivals_since.unwrap_or(now));
     }
 
@@ -193,9 +195,9 @@ fn are_caught_up(view: &View, leader: &StatusDocument, commit: u64) -> bool {
 
 /// Returns the members that a server knows, each with `voter` or `learner`. Addresses are left out, because not every
 /// server knows them.
-fn standings(status: &StatusDocument) -> Vec<(&str, &str)> {
+fn standings(status: &StatusDocument) -> Vec<(&str, Standing)> {
     let members = status.members.members.iter();
-    members.map(|member| (member.server.as_str(), member.standing.as_str())).collect()
+    members.map(|member| (member.server.as_str(), member.standing)).collect()
 }
 
 /// Describes the state of each server, and what happened last.

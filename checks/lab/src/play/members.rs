@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use raftlab_node::api::Standing;
 use raftlab_check::failure::Failure;
 use raftlab_check::verdict::exit;
 use raftlab_core::NodeId;
@@ -48,7 +49,7 @@ async fn add(cluster: &Cluster, server: NodeId) -> Result<(), Failure> {
     if !is_added_first {
         start(cluster, server, ", which will join").await?;
     }
-    until(cluster, &format!("adding {server}"), |leader| match standing(leader, &name) {
+    until(cluster, &format!("adding {server}"), |leader| match leader.members.standing(&name) {
         None => Next::Request(Proposal::Add(server)),
         Some(_) => Next::Done,
     })
@@ -58,14 +59,14 @@ async fn add(cluster: &Cluster, server: NodeId) -> Result<(), Failure> {
         // A new etcd server exits if the member that it asks does not know it yet.
         let began = cluster.run.now();
         while began.until(cluster.run.now()) < LEADS_WITHIN
-            && cluster.look().await.statuses().any(|own| standing(own, &name).is_none())
+            && cluster.look().await.statuses().any(|own| own.members.standing(&name).is_none())
         {
             cluster.backend.sleep(LOOKS_EVERY).await;
         }
         start(cluster, server, "").await?;
     }
-    until(cluster, &format!("promoting {server}"), |leader| match standing(leader, &name) {
-        Some("voter") => Next::Done,
+    until(cluster, &format!("promoting {server}"), |leader| match leader.members.standing(&name) {
+        Some(Standing::Voter) => Next::Done,
         _ if lag(leader, &name).is_some_and(|lag| lag <= LAG_MAX) => Next::Request(Proposal::Promote(server)),
         _ => Next::Wait,
     })
@@ -84,7 +85,7 @@ async fn start(cluster: &Cluster, server: NodeId, note: &str) -> Result<(), Fail
 
 async fn remove(cluster: &Cluster, server: NodeId) -> Result<(), Failure> {
     let name = server.to_string();
-    until(cluster, &format!("removing {server}"), |leader| match standing(leader, &name) {
+    until(cluster, &format!("removing {server}"), |leader| match leader.members.standing(&name) {
         Some(_) => Next::Request(Proposal::Remove(server)),
         None => Next::Done,
     })
@@ -155,16 +156,11 @@ async fn until(cluster: &Cluster, what: &str, next: impl Fn(&StatusDocument) -> 
     }
 }
 
-fn standing<'a>(leader: &'a StatusDocument, server: &str) -> Option<&'a str> {
-    let member = leader.members.members.iter().find(|member| member.server == server)?;
-    Some(&member.standing)
-}
-
 fn lag(leader: &StatusDocument, server: &str) -> Option<u64> {
     leader.peers.iter().find(|peer| peer.server == server && peer.matched > 0).map(|peer| peer.lag)
 }
 
 /// Returns the number of voters in a server's configuration.
 pub fn voters_of(status: &StatusDocument) -> u64 {
-    status.members.members.iter().filter(|member| member.standing == "voter").count() as u64
+    status.members.voters().count() as u64
 }

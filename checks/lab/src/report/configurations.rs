@@ -1,6 +1,7 @@
 //! The configurations of the cluster.
 
 use crate::run::read::Run;
+use raftlab_node::event::EventKind;
 use raftlab_judge::quorums::Electorate;
 
 /// A configuration of the cluster.
@@ -58,11 +59,10 @@ pub fn configurations(run: &Run) -> Vec<Configuration> {
         };
         add(own, server.as_str());
     }
-    for record in run.events.iter().filter(|record| record.event.kind == "members") {
+    for record in &run.events {
         let event = &record.event;
-        let (members, since) = event.text.rsplit_once(" since ").unwrap_or((&event.text, ""));
+        let EventKind::Members { ref members, since } = event.kind else { continue };
         let (at_us, server, members) = (record.at_us, event.server.clone(), members.to_string());
-        let since = since.parse().ok();
         add(Configuration { since, at_us, server, term: event.term, members, followed: 0 }, &event.server);
     }
     for (own, servers) in all.iter_mut().zip(servers) {

@@ -1,5 +1,7 @@
 //! What the verdict excuses, and by which injected fault. `checks/PROPERTIES.md` has the whole list.
 
+use raftlab_node::event::EventKind;
+
 use super::findings::Findings;
 use crate::cluster::simulated::{self, spec};
 use crate::run::fault_windows::{FaultKind, FaultWindow};
@@ -22,7 +24,7 @@ pub fn has_faults(run: &Run, at_us: u64) -> bool {
     };
     let flags = run.document.as_ref().map_or(&[][..], |document| &document.node_flags);
     run.faults.iter().any(|line| line.at_us() <= at_us && is_fault(line))
-        || run.events.iter().any(|line| line.at_us <= at_us && line.event.kind == "fault")
+        || run.events.iter().any(|line| line.at_us <= at_us && matches!(line.event.kind, EventKind::Fault { .. }))
         || spec::without(flags).is_ok_and(|(weakening, _)| weakening.is_some())
 }
 

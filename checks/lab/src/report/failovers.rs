@@ -3,6 +3,7 @@
 //! A fault is the cause of an election only if it was in force when the candidate stopped hearing from the leader, and
 //! if it explains that silence. Without such a fault, the servers' own reason is the cause.
 
+use raftlab_node::role::RoleReason;
 use raftlab_units::format::float;
 
 use super::configurations::Configuration;
@@ -80,7 +81,7 @@ struct Election<'a> {
     ended_us: u64,
     /// Reason that the old leader gave when it stepped down. `None` if it had not done so before the next one was
     /// elected.
-    resigned: Option<&'a str>,
+    resigned: Option<RoleReason>,
     /// Server that started the election. Another one may have won in a later term.
     candidate: &'a str,
     /// Time at which its election timer ran out.
@@ -113,7 +114,7 @@ impl<'a> Election<'a> {
         // A newer term ends a leadership, even if its candidate does not win.
         // hashicorp/raft steps down first, and adopts that term afterwards.
         let adopted =
-            resigned.filter(|own| own.event.text.contains("a follower has a newer term")).and_then(|_| {
+            resigned.filter(|own| own.event.role_reason() == Some(RoleReason::FollowerHasNewerTerm)).and_then(|_| {
                 run.events
                     .iter()
                     .find(|own| own.event.server == leader.server && own.event.term > leader.term)
@@ -129,7 +130,7 @@ impl<'a> Election<'a> {
             run,
             leader,
             ended_us: leader.span.until_us.min(until_us),
-            resigned: resigned.and_then(|own| Some(own.event.text.split_once(": ")?.1)),
+            resigned: resigned.and_then(|own| own.event.role_reason().filter(|reason| *reason != RoleReason::Unknown)),
             candidate: candidacy.map_or(&next.server, |own| &own.event.server),
             at_us: candidacy.map_or(until_us, |own| own.at_us),
             is_transfer: candidacy.is_some_and(EventLine::is_transfer),
@@ -143,7 +144,7 @@ impl<'a> Election<'a> {
         windows: &[FaultWindow],
         configurations: &[Configuration],
     ) -> Failover {
-        let is_removed = self.resigned.is_some_and(|reason| reason.contains("removal"));
+        let is_removed = self.resigned == Some(RoleReason::Removed);
         let explained = windows.iter().filter(|own| self.is_in_time(own));
         let explained = explained.filter_map(|own| Some((self.explain(own, configurations)?, own)));
         let fault = explained

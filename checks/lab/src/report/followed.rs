@@ -1,6 +1,7 @@
 //! Consequences of each fault: the next leader, the time until a restarted server answers, a new configuration. And the
 //! results of the whole run.
 
+use raftlab_node::event::EventKind;
 use raftlab_check::stream::Kind;
 use raftlab_units::format::{duration, grouped, latency, seconds};
 
@@ -34,8 +35,8 @@ pub fn results(run: &Run, findings: &Findings, validation: Option<&Validation>) 
         let all = if all > 1 { format!(", the first of {all} failovers") } else { String::new() };
         format!("{} loses leadership: {}{next}{all}", own.server, own.cause)
     });
-    let installed = run.events.iter().rfind(|own| own.event.kind == "restored");
-    let installed = installed.map(|own| format!("{} {}", own.event.server, own.event.text));
+    let installed = run.events.iter().rfind(|own| matches!(own.event.kind, EventKind::Restored { .. }));
+    let installed = installed.map(|own| format!("{} {}", own.event.server, own.event));
     let configuration = match &findings.configurations[..] {
         [first, .., last] if first.members != last.members => {
             Some(format!("{} becomes {}", first.members, last.members))
@@ -238,13 +239,13 @@ fn changed(run: &Run, findings: &Findings, fault: &FaultLine) -> String {
             )
         });
     }
-    let events = || run.events.iter().filter(|own| own.event.kind == "members");
+    let events = || run.events.iter().filter(|own| matches!(own.event.kind, EventKind::Members { .. }));
     let before =
         events().rfind(|own| own.at_us <= fault.at_us() && own.at_us + MEMBERS_WITHIN_US >= fault.at_us());
     let after =
         || events().find(|own| own.at_us > fault.at_us() && own.at_us <= fault.at_us() + MEMBERS_WITHIN_US);
     match before.or_else(after) {
-        Some(own) => format!("{}, at {}", own.event.text, seconds(own.at_us.saturating_sub(run.start_us))),
+        Some(own) => format!("{}, at {}", own.event, seconds(own.at_us.saturating_sub(run.start_us))),
         None => "no server reported a new configuration".into(),
     }
 }

@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hasher};
 use std::iter::once;
 
+use raftlab_node::event::EventKind;
 use raftlab_check::stream::{Event, Kind, LogEntry, Mark, Role, ServerState};
 use raftlab_check::verdict::{Verdict, exit};
 use raftlab_judge::journals::{Commit, Events, Figures, ServerFigures};
@@ -311,7 +312,7 @@ fn events(run: &Run, logs: &Logs, figures: &Figures) -> Events {
 /// just before a truncation, at it, and at the end. Samples are too far apart to show that.
 fn pins(run: &Run, list: &[Event], server: &String, writes: &[DiskWrite]) -> BTreeMap<usize, usize> {
     let mut pins = BTreeMap::from([(list.len() - 1, writes.len())]);
-    let lines = run.events.iter().filter(|own| own.event.server == *server && own.event.kind == "truncated");
+    let lines = run.events.iter().filter(|own| own.event.server == *server && matches!(own.event.kind, EventKind::Truncated { .. }));
     let is_own = |event: &Event| event.kind == Kind::Truncate && event.server.as_ref() == Some(server);
     let (mut log, mut truncations) = (Log::default(), Vec::new());
     for (count, write) in writes.iter().enumerate() {
@@ -329,7 +330,7 @@ fn pins(run: &Run, list: &[Event], server: &String, writes: &[DiskWrite]) -> BTr
 
 /// Returns the index of the first entry that was truncated.
 fn truncated_from(line: &EventLine) -> Option<u64> {
-    line.event.text.split("index ").nth(1)?.split(' ').next()?.parse().ok()
+    if let EventKind::Truncated { from, .. } = line.event.kind { from } else { None }
 }
 
 fn new(at: u64, kind: Kind, server: &str, label: String) -> Event {
@@ -342,19 +343,18 @@ fn start(at: u64, server: &str) -> Event {
 }
 
 fn event(line: &EventLine, logs: &Logs) -> Option<Event> {
-    let (server, text) = (&line.event.server, &line.event.text);
-    let (what, because) = text.split_once(": ").unwrap_or((text, ""));
-    let kind = match line.event.kind.as_str() {
-        "role" => Kind::Role,
-        "truncated" => Kind::Truncate,
-        "restored" | "members" => Kind::Other,
+    let (server, what) = (&line.event.server, line.event.summary());
+    let kind = match line.event.kind {
+        EventKind::Role { .. } => Kind::Role,
+        EventKind::Truncated { .. } => Kind::Truncate,
+        EventKind::Restored { .. } | EventKind::Members { .. } => Kind::Other,
         _ => return None,
     };
     let label = match kind {
         Kind::Truncate => removed(line, logs).unwrap_or_else(|| format!("{server}: {what}")),
         _ => format!("{server}: {what}"),
     };
-    let because = Some(because.to_string()).filter(|text| !text.is_empty()).into_iter().collect();
+    let because = line.event.because().into_iter().collect();
     let mark = (line.role() == Some(sample::Role::Leader)).then_some(Mark::Election);
     Some(Event { because, mark, ..new(line.at_us, kind, server, label) })
 }

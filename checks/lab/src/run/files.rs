@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
 use raftlab_check::failure::Failure;
-use raftlab_node::api::EventDocument;
+use raftlab_node::event::Event;
 use raftlab_units::micros;
 use serde::{Deserialize, Serialize};
 
@@ -177,7 +177,7 @@ pub struct EventLine {
     pub at_us: u64,
     /// The event.
     #[serde(flatten)]
-    pub event: EventDocument,
+    pub event: Event,
 }
 
 /// A line of `load.jsonl`: the operations that clients finished in one second.
@@ -230,19 +230,17 @@ impl FaultLine {
 impl EventLine {
     /// Returns the new role, if this event is a change of role.
     pub fn role(&self) -> Option<Role> {
-        // `leader ⇨ follower in term 3: …`, or `follower moves to term 3: …`.
-        let role = self.event.text.split('⇨').next_back().filter(|_| self.event.kind == "role")?;
-        Role::of(role.split_whitespace().next()?)
+        self.event.role()
     }
 
     /// Returns whether the server starts an election because its leader asked it to.
     pub fn is_transfer(&self) -> bool {
-        self.event.text.contains("transfers leadership")
+        self.event.is_transfer()
     }
 
     /// Returns the leader, if the server learned in this event who leads.
     pub fn leader(&self) -> Option<&str> {
-        (self.event.kind == "leader").then(|| self.event.text.strip_suffix(" leads")).flatten()
+        self.event.leader()
     }
 }
 

@@ -98,17 +98,7 @@ impl Line for FaultLine {}
 impl Line for Second {}
 /// Any JSON: another module checks the contents.
 impl Line for IgnoredAny {}
-
-impl Line for EventLine {
-    fn problem(&self) -> Option<String> {
-        let text = &self.event.text;
-        match self.event.kind.as_str() {
-            "role" if self.role().is_none() => Some(format!("`{text}` does not name a role")),
-            "leader" if self.leader().is_none() => Some(format!("`{text}` does not name a leader")),
-            _ => None,
-        }
-    }
-}
+impl Line for EventLine {}
 
 impl Line for Sample {
     fn problem(&self) -> Option<String> {

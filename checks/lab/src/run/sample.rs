@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use raftlab_node::api::{PeerStatus, StatusDocument};
+pub use raftlab_node::role::Role;
 use serde::{Deserialize, Serialize};
 
 use crate::run::metrics::Page;
@@ -131,39 +132,6 @@ pub struct PeerSample {
     pub is_connected: Option<bool>,
 }
 
-/// Role of a server.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Role {
-    /// Follows a leader, or waits for one.
-    Follower,
-    /// Asks whether it could win an election.
-    PreCandidate,
-    /// Asks for votes.
-    Candidate,
-    /// Leads its term.
-    Leader,
-}
-
-impl Role {
-    /// Returns the name of the role in events and metrics.
-    pub fn name(self) -> &'static str {
-        match self {
-            Role::Follower => "follower",
-            Role::PreCandidate => "pre-candidate",
-            Role::Candidate => "candidate",
-            Role::Leader => "leader",
-        }
-    }
-
-    /// Finds a role by its name.
-    pub fn of(name: &str) -> Option<Role> {
-        [Role::Follower, Role::PreCandidate, Role::Candidate, Role::Leader]
-            .into_iter()
-            .find(|role| role.name() == name)
-    }
-}
-
 impl Sample {
     /// Creates the sample of a server that did not answer.
     pub fn silent(at_us: u64, server: String) -> Sample {
@@ -172,7 +140,7 @@ impl Sample {
 
     /// Creates a sample from a server's answers to `/status` and `/metrics`.
     pub fn of(at_us: u64, status: StatusDocument, page: &str) -> Sample {
-        let voters = status.members.members.into_iter().filter(|member| member.standing == "voter");
+        let voters = status.members.voters().map(String::from).collect();
         let peer = |own: PeerStatus| {
             let (server, heard_ms, lag) = (own.server, own.heard_ms_ago, Some(own.lag));
             PeerSample { server, heard_ms, lag, ..PeerSample::default() }
@@ -182,7 +150,7 @@ impl Sample {
         let peers = page.peers.filter(|peers| !peers.is_empty());
         let peers = peers.or_else(|| Some(status.peers.into_iter().map(peer).collect()));
         Sample {
-            role: Role::of(&status.role),
+            role: Some(status.role),
             term: Some(status.term),
             leader: status.leader,
             commit: Some(status.commit),
@@ -193,7 +161,7 @@ impl Sample {
             fsync_p50_us: Some(status.fsync_p50_us),
             fsync_p99_us: Some(status.fsync_p99_us),
             uptime_ms: Some(status.uptime_ms),
-            voters: Some(voters.map(|member| member.server).collect()),
+            voters: Some(voters),
             peers,
             ..page
         }
@@ -229,7 +197,7 @@ impl Sample {
             at_us,
             server,
             reachable: true,
-            role: role.and_then(|(labels, _)| Role::of(labels.get("role")?)),
+            role: role.and_then(|(labels, _)| labels.get("role")?.parse().ok()),
             term: own("term").map(count),
             leader: None,
             commit: own("proposals_committed_total").map(count),

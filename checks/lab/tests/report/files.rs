@@ -85,12 +85,12 @@ fn valid_json_with_wrong_fields_is_an_error() {
         ),
         (
             "events.jsonl",
-            r#"{"at_us":1,"unix_us":1,"server":"n1","term":1,"kind":"role","text":"x ⇨ king"}"#,
-            "does not name a role",
+            r#"{"at_us":1,"unix_us":1,"server":"n1","term":1,"kind":"role","from":"leader","to":"king","reason":"votes"}"#,
+            "unknown variant `king`",
         ),
         (
             "events.jsonl",
-            r#"{"at_us":1,"server":"n1","term":1,"kind":"role","text":"⇨ leader"}"#,
+            r#"{"at_us":1,"server":"n1","term":1,"kind":"role","from":"candidate","to":"leader","reason":"votes"}"#,
             "missing field `unix_us`",
         ),
         ("load.jsonl", r#"{"at_us":1,"done":1,"failed":0}"#, "missing field `unknown`"),
@@ -236,8 +236,8 @@ fn an_election_is_blamed_only_on_a_fault_that_explains_it() {
     let mut removed = led();
     removed.fault(1000, "disk", Some("n1"), "slow-disk n1 2500ms");
     removed.fault(1200, "heal", None, "heal");
-    let removal = "leader ⇨ follower in term 1: its removal is committed (dissertation 4.2.2)";
-    removed.event(1500, "n1", 1, "role", removal);
+    let removal = serde_json::json!({"kind": "role", "from": "leader", "to": "follower", "reason": "removed"});
+    removed.event(1500, "n1", 1, removal);
     removed.elect(2600, "n2", 2, &["n3"]);
     assert_eq!(causes(&removed, "removed"), ["1: its removal is committed (dissertation 4.2.2)"]);
 
@@ -254,7 +254,7 @@ fn an_election_is_blamed_only_on_a_fault_that_explains_it() {
     rejoins.fault(1000, "link", Some("n3"), "isolate n3");
     rejoins.role(2500, "n3", "candidate", 2);
     rejoins.fault(6000, "heal", None, "heal");
-    rejoins.event(6010, "n1", 2, "role", "leader ⇨ follower in term 2: n3 is in term 2 (§5.1)");
+    rejoins.event(6010, "n1", 2, serde_json::json!({"kind": "role", "from": "leader", "to": "follower", "reason": {"newer-term": [3, 2]}}));
     rejoins.elect(7500, "n2", 3, &["n1", "n3"]);
     assert_eq!(causes(&rejoins, "rejoins"), ["1: n3 is in term 2 (§5.1), after `isolate n3`"]);
 

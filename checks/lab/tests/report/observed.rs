@@ -21,7 +21,7 @@ fn state(term: u64, commit: u64) -> Value {
 fn run(name: &str, writes: [&[Value]; 2]) -> PathBuf {
     let mut scene = Scene::new(&["n1", "n2"], 3);
     scene.elect(1000, "n2", 2, &["n1"]);
-    scene.event(1500, "n1", 2, "truncated", "entries from index 2 truncated: conflict");
+    scene.event(1500, "n1", 2, serde_json::json!({"kind": "truncated", "from": 2}));
     let dir = scene.write(name);
     let sample = |ms: u64, server: &str, role: &str, number: u64| {
         json!({

@@ -13,7 +13,7 @@ pub fn short() -> Scene {
     scene.elect(3155, "n2", 2, &["n3"]);
     scene.fault(4000, "start", Some("n1"), "start n1");
     scene.role(4600, "n1", "follower", 2);
-    scene.event(4600, "n1", 2, "leader", "n2 leads");
+    scene.event(4600, "n1", 2, serde_json::json!({"kind": "leader", "leader": "n2"}));
     scene.fault(5000, "link", Some("n3"), "isolate n3");
     scene.fault(6000, "heal", None, "heal");
     scene
@@ -40,8 +40,8 @@ pub fn minute() -> Scene {
     scene.role(46_400, "n4", "follower", 5);
     scene.fault(46_600, "member", Some("n4"), "n4 is a learner");
     for (at, server) in ["n1", "n2", "n3", "n4"].into_iter().enumerate() {
-        scene.event(46_560 + at as u64, server, 5, "members", "{n1 n2 n3 | n4} since 131072");
-        scene.event(48_090 + at as u64, server, 5, "members", "{n1 n2 n3 n4} since 138001");
+        scene.event(46_560 + at as u64, server, 5, serde_json::json!({"kind": "members", "members": {"voters": [1, 2, 3], "learners": [4]}, "since": 131_072}));
+        scene.event(48_090 + at as u64, server, 5, serde_json::json!({"kind": "members", "members": {"voters": [1, 2, 3, 4], "learners": []}, "since": 138_001}));
     }
     scene.fault(48_150, "member", Some("n4"), "n4 votes");
     scene.fault(52_000, "clock", Some("n2"), "skew n2 120%");

@@ -66,9 +66,8 @@ impl Scene {
 
     /// Changes the role of a server.
     pub fn role(&mut self, at_ms: u64, server: &'static str, role: &'static str, term: u64) {
-        let old_role = self.roles.get(server).unwrap_or(&"follower");
-        let text = format!("{old_role} ⇨ {role} in term {term}: it is a test");
-        self.event(at_ms, server, term, "role", &text);
+        let from = self.roles.get(server).unwrap_or(&"follower");
+        self.event(at_ms, server, term, json!({"kind": "role", "from": from, "to": role, "reason": "no-leader"}));
         self.roles.insert(server, role);
     }
 
@@ -76,18 +75,19 @@ impl Scene {
     pub fn elect(&mut self, at_ms: u64, leader: &'static str, term: u64, others: &[&'static str]) {
         self.role(at_ms, leader, "candidate", term);
         self.role(at_ms + 45, leader, "leader", term);
-        self.event(at_ms + 45, leader, term, "leader", &format!("{leader} leads"));
+        self.event(at_ms + 45, leader, term, json!({"kind": "leader", "leader": leader}));
         for (at, server) in others.iter().enumerate() {
             let at_ms = at_ms + 50 + 3 * at as u64;
             self.role(at_ms, server, "follower", term);
-            self.event(at_ms, server, term, "leader", &format!("{leader} leads"));
+            self.event(at_ms, server, term, json!({"kind": "leader", "leader": leader}));
         }
     }
 
-    pub fn event(&mut self, at_ms: u64, server: &str, term: u64, kind: &str, text: &str) {
-        self.events.push(json!({
-            "at_us": us(at_ms), "unix_us": unix(at_ms), "server": server, "term": term, "kind": kind, "text": text,
-        }));
+    /// Adds an event. `kind` has the JSON fields of its kind.
+    pub fn event(&mut self, at_ms: u64, server: &str, term: u64, mut kind: Value) {
+        (kind["at_us"], kind["unix_us"]) = (json!(us(at_ms)), json!(unix(at_ms)));
+        (kind["server"], kind["term"]) = (json!(server), json!(term));
+        self.events.push(kind);
     }
 
     /// Writes the directory of the run, and returns its path.
@@ -237,9 +237,8 @@ impl<'a> World<'a> {
 
     fn apply_role(&mut self, event: &Value) {
         let name = event["server"].as_str().expect("a server").to_string();
-        let text = event["text"].as_str().expect("a text");
         let roles = ["follower", "pre-candidate", "candidate", "leader"];
-        let role = roles.into_iter().find(|role| text.contains(&format!("⇨ {role} "))).expect("a role");
+        let role = roles.into_iter().find(|role| event["to"] == *role).expect("a role");
         if role == "leader" {
             self.leader = Some(name.clone());
         }

@@ -111,7 +111,7 @@ fn verdicts_of_other_checks_keep_their_exit_codes() {
 #[test]
 fn two_leaders_in_one_term_are_a_violation() {
     let mut scene = short();
-    scene.event(5500, "n3", 2, "leader", "n3 leads");
+    scene.event(5500, "n3", 2, serde_json::json!({"kind": "leader", "leader": "n3"}));
     let verdict = report(&scene.write("two-leaders"));
     assert_verdict(&verdict, Verdict::Violated, 12, "one leader per term");
     assert!(
@@ -134,7 +134,7 @@ fn two_leaders_in_one_term_are_a_violation() {
 #[test]
 fn a_decreasing_term_is_a_violation() {
     let mut scene = short();
-    scene.event(5600, "n3", 1, "members", "{n1 n2 n3} since 0");
+    scene.event(5600, "n3", 1, serde_json::json!({"kind": "members", "members": {"voters": [1, 2, 3], "learners": []}, "since": 0}));
     let verdict = report(&scene.write("term-falls"));
     assert_verdict(&verdict, Verdict::Violated, 12, "terms never decrease");
     assert!(verdict.says.contains("n3 went from term 2 to term 1 at 5.60 s"), "{}", verdict.says);
@@ -144,8 +144,8 @@ fn a_decreasing_term_is_a_violation() {
 #[test]
 fn events_of_a_server_keep_their_order() {
     let mut scene = short();
-    scene.event(5600, "n3", 2, "members", "{n1 n2 n3} since 0");
-    scene.event(5601, "n3", 3, "members", "{n1 n2 n3} since 0");
+    scene.event(5600, "n3", 2, serde_json::json!({"kind": "members", "members": {"voters": [1, 2, 3], "learners": []}, "since": 0}));
+    scene.event(5601, "n3", 3, serde_json::json!({"kind": "members", "members": {"voters": [1, 2, 3], "learners": []}, "since": 0}));
     scene.events.last_mut().expect("an event")["at_us"] = us(5598).into();
     let verdict = report(&scene.write("inexact-times"));
     assert_eq!(verdict.verdict, Verdict::Verified, "{}", verdict.says);

@@ -1,6 +1,6 @@
 //! Events of a server, received as server-sent events (HTML standard, section 9.2).
 
-use raftlab_node::api::EventDocument;
+use raftlab_node::event::Event;
 
 use super::connection::Stream;
 use super::outcome::Reason;
@@ -34,7 +34,7 @@ impl Events {
     /// # Errors
     ///
     /// Returns an error if the connection breaks.
-    pub async fn next(&mut self) -> Result<Option<EventDocument>, Reason> {
+    pub async fn next(&mut self) -> Result<Option<Event>, Reason> {
         loop {
             while let Some(line) = self.lines.next() {
                 if let Some(event) = line.strip_prefix(b"data:")

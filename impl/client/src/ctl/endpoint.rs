@@ -75,7 +75,7 @@ fn row(found: &EndpointStatus) -> Vec<String> {
     vec![
         endpoint,
         status.server.clone(),
-        status.role.clone(),
+        status.role.to_string(),
         status.term.to_string(),
         status.leader.clone().unwrap_or("none".into()),
         status.commit.to_string(),

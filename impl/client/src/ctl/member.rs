@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use raftlab_core::NodeId;
-use raftlab_node::api::{MemberRequest, Members};
+use raftlab_node::api::{Standing, MemberRequest, Members};
 
 use super::args::{AddArgs, Common, MemberCommand};
 use super::failure::Failure;
@@ -45,7 +45,7 @@ fn print(members: &Members, output: &Output) -> Result<(), Failure> {
         .members
         .iter()
         .map(|member| {
-            vec![member.server.clone(), member.standing.clone(), address(member.peer), address(member.http)]
+            vec![member.server.clone(), member.standing.to_string(), address(member.peer), address(member.http)]
         })
         .collect();
     output.rows(
@@ -85,7 +85,7 @@ async fn add(args: &AddArgs, common: &Common, output: &Output) -> Result<Members
 /// Returns whether the server to add is a learner with the requested address.
 fn is_learner_at(members: &Members, args: &AddArgs) -> bool {
     let member = members.members.iter().find(|member| member.server == args.server.to_string());
-    member.is_some_and(|member| member.standing == "learner" && member.peer == Some(args.peer))
+    member.is_some_and(|member| member.standing == Standing::Learner && member.peer == Some(args.peer))
 }
 
 /// Returns whether `ctl member add` must report `failure` although the server is already a learner. This is the case
@@ -110,8 +110,8 @@ async fn promote_when_caught_up(
             Err(failure) => failure,
         };
         let members = current_members(client, common).await;
-        match members.as_ref().and_then(|members| standing(members, server)) {
-            Some("voter") => return members.ok_or_else(|| failure.into()),
+        match members.as_ref().and_then(|members| members.standing(server)) {
+            Some(Standing::Voter) => return members.ok_or_else(|| failure.into()),
             Some(_) if Instant::now() < deadline => tokio::time::sleep(POLL_INTERVAL).await,
             Some(_) => {
                 return Err(Failure::Later(format!(
@@ -136,11 +136,6 @@ async fn promote_when_caught_up(
 /// Returns the members, according to the server that the client takes for the leader.
 async fn current_members(client: &Client, common: &Common) -> Option<Members> {
     Server::new(client.server(), common.timeout).members().await.ok()
-}
-
-fn standing<'a>(members: &'a Members, server: &str) -> Option<&'a str> {
-    let member = members.members.iter().find(|member| member.server == server);
-    member.map(|member| member.standing.as_str())
 }
 
 /// Transfers leadership, and waits until it has moved.

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use raftlab_node::api::EventDocument;
+use raftlab_node::event::Event;
 use tokio::sync::mpsc;
 
 use super::args::{Common, WatchArgs};
@@ -20,7 +20,7 @@ const QUEUE_MAX: usize = 1024;
 
 /// Message from the task that follows a server.
 enum Update {
-    Event(Box<EventDocument>),
+    Event(Box<Event>),
     Lost(Reason),
     Ended(SocketAddr),
 }
@@ -87,10 +87,10 @@ async fn follow(server: SocketAddr, timeout: Duration, sender: mpsc::Sender<Upda
     }
 }
 
-/// Formats an event as `14:03:07.120406  n2  term 4  leader  n2 leads in term 4`, in UTC.
-fn line(event: &EventDocument) -> String {
+/// Formats an event as `14:03:07.120406  n2  term 4  leader  n2 leads`, in UTC.
+fn line(event: &Event) -> String {
     let (seconds, us) = (event.unix_us / 1_000_000 % 86_400, event.unix_us % 1_000_000);
     let (hours, minutes, seconds) = (seconds / 3600, seconds / 60 % 60, seconds % 60);
-    let EventDocument { server, term, kind, text, .. } = event;
-    format!("{hours:02}:{minutes:02}:{seconds:02}.{us:06}\t{server}\tterm {term}\t{kind}\t{text}")
+    let (server, term, kind) = (&event.server, event.term, event.kind.name());
+    format!("{hours:02}:{minutes:02}:{seconds:02}.{us:06}\t{server}\tterm {term}\t{kind}\t{event}")
 }

@@ -9,8 +9,10 @@ use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Registry;
 use raftlab_core::NodeId;
+use strum::VariantArray;
 
 use super::Metrics;
+use crate::role::Role;
 use crate::status::Status;
 use crate::syncs::SYNC_BUCKETS_US;
 use crate::traffic::{Kind, Peer};
@@ -93,7 +95,7 @@ impl Collector for Metrics {
 
 fn leadership(page: &mut Page<'_>, metrics: &Metrics) -> fmt::Result {
     let status = &metrics.status;
-    let is_leader = status.role == "leader";
+    let is_leader = status.role == Role::Leader;
     page.gauge(
         "has_leader",
         "1 if this server knows the current leader, else 0",
@@ -109,8 +111,8 @@ fn leadership(page: &mut Page<'_>, metrics: &Metrics) -> fmt::Result {
     page.gauges(
         "role",
         "1 for the current role of the server, 0 for the others",
-        ["follower", "pre-candidate", "candidate", "leader"]
-            .map(|role| (vec![("role", role.to_string())], f64::from(u8::from(status.role == role)))),
+        Role::VARIANTS.iter()
+            .map(|role| (vec![("role", role.to_string())], f64::from(u8::from(status.role == *role)))),
     )?;
     let age = is_leader.then(|| quorum_age_us(metrics)).flatten();
     page.seconds(

@@ -4,7 +4,7 @@
 use std::fmt::Debug;
 
 use raftlab_node::api::{
-    ErrorDocument, EventDocument, KvRequest, KvResponse, MemberRequest, Members, StatusDocument,
+    ErrorDocument, KvRequest, KvResponse, MemberRequest, Members, StatusDocument,
 };
 use raftlab_node::chaos::ChaosRequest;
 use raftlab_node::peers::Peers;
@@ -29,7 +29,7 @@ const VALID: &[&str] = &[
     r#"{"fault":"pause","ms":3}"#,
     r#"{"code":"not_leader","error":"it does not lead","leader":"n2","leader_http":"127.0.0.1:9002"}"#,
     r#"{"quorum":2,"tolerates":1,"members":[{"server":"n1","standing":"voter","peer":null,"http":null}]}"#,
-    r#"{"unix_us":1,"server":"n1","term":2,"kind":"role","text":"became leader"}"#,
+    r#"{"unix_us":1,"server":"n1","term":2,"kind":"role","from":"candidate","to":"leader","reason":"votes"}"#,
     "n1=127.0.0.1:7001@127.0.0.1:9001,n2=127.0.0.1:7002,n3=[::1]:7003",
 ];
 
@@ -57,7 +57,7 @@ pub fn run(input: &[u8], reached: &mut Reached) {
         is_valid::<ErrorDocument>(&text).then_some("errors"),
         is_valid::<Members>(&text).then_some("members"),
         is_valid::<StatusDocument>(&text).then_some("status documents"),
-        is_valid::<EventDocument>(&text).then_some("events"),
+        is_valid::<raftlab_node::event::Event>(&text).then_some("events"),
     ];
     for what in read.into_iter().flatten() {
         reached.note("bodies");

@@ -30,10 +30,7 @@ pub async fn events(
     let events = BroadcastStream::new(app.handle.shared().events()).map(move |event| {
         let _reader = &permit;
         let event = match event {
-            Ok(event) => {
-                let kind = event.kind.clone();
-                Event::default().event(kind).json_data(&event)
-            }
+            Ok(event) => Event::default().event(event.kind.name()).json_data(&event),
             // A slow reader learns how many events it missed.
             Err(BroadcastStreamRecvError::Lagged(missed)) => {
                 Event::default().event("missed").json_data(missed)

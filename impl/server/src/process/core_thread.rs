@@ -15,7 +15,8 @@ use raftlab_node::kv::Command;
 use raftlab_node::node::{Event, Node, Output, Reply, Request, RequestId};
 use raftlab_node::peers::{Address, Peers};
 use raftlab_node::replica::Batch;
-use raftlab_node::role::role_name;
+use raftlab_node::event::EventKind;
+use raftlab_node::role::Role;
 use raftlab_node::status::Status;
 use raftlab_node::wal::WriteError;
 use tracing::{info, trace_span};
@@ -232,8 +233,7 @@ impl Core {
             let term = self.node.replica().raft().term();
             thread::spawn(move || {
                 let (through, state) = (store.applied().index, store.snapshot().into());
-                info!(through = through.0, "created a snapshot");
-                shared.emit(term, "snapshot", format!("created a snapshot up to index {through}"));
+                shared.emit(term, EventKind::Snapshot { through: through.0 });
                 // This fails only if the process has ended meanwhile.
                 let _ = inputs.send(Input::Snapshot(Event::Snapshot { through, state }));
             });
@@ -266,7 +266,7 @@ impl Core {
         let raft = self.node.replica().raft();
         let before = self.shared.status();
         let has_changed = before.term != raft.term()
-            || before.role != role_name(raft.role())
+            || before.role != Role::of(raft)
             || before.leader != raft.leader()
             || before.membership != *raft.membership();
         let is_time = self.published.is_none_or(|last| last.elapsed() >= PUBLISH_INTERVAL);
@@ -305,10 +305,10 @@ impl Core {
     }
 
     fn report_changes(&self, before: &Status, after: &Status) {
-        for (kind, text) in before.changes(after) {
-            info!(term = after.term.0, commit = after.commit.0, index = after.last.0, "{text}");
-            self.shared.emit(after.term, kind, text);
-            self.shared.leader_changes.fetch_add(u64::from(kind == "leader"), Ordering::Relaxed);
+        for kind in before.changes(after) {
+            let is_new_leader = matches!(kind, EventKind::Leader { .. });
+            self.shared.leader_changes.fetch_add(u64::from(is_new_leader), Ordering::Relaxed);
+            self.shared.emit(after.term, kind);
         }
     }
 }

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use raftlab_core::{NodeId, Term};
 use raftlab_node::amnesia::AmnesiaGuard;
-use raftlab_node::api::EventDocument;
+use raftlab_node::event::{Event, EventKind};
 use raftlab_node::chaos::{FaultCounters, Links};
 use raftlab_node::disk::SharedDiskFault;
 use raftlab_node::status::Status;
@@ -48,7 +48,7 @@ pub struct Shared {
     timers_ahead_us: AtomicI64,
     /// Time at which the last status was published, in microseconds since the start of the process.
     published_at_us: AtomicU64,
-    events: broadcast::Sender<EventDocument>,
+    events: broadcast::Sender<Event>,
     started: Instant,
     is_stopping: Arc<AtomicBool>,
 }
@@ -117,22 +117,14 @@ impl Shared {
         self.uptime().saturating_sub(spoke_at)
     }
 
-    /// Sends an event to all readers.
-    pub fn emit(&self, term: Term, kind: &str, text: String) {
-        let unix_us = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_micros();
-        let server = self.server.to_string();
+    /// Logs an event, and sends it to all readers.
+    pub fn emit(&self, term: Term, kind: EventKind) {
         // This fails if there are no readers.
-        let _ = self.events.send(EventDocument {
-            unix_us: u64::try_from(unix_us).unwrap_or(u64::MAX),
-            server,
-            term: term.0,
-            kind: kind.to_string(),
-            text,
-        });
+        let _ = self.events.send(log_event(self.server, term, kind));
     }
 
     /// Subscribes to events from now on.
-    pub fn events(&self) -> broadcast::Receiver<EventDocument> {
+    pub fn events(&self) -> broadcast::Receiver<Event> {
         self.events.subscribe()
     }
 
@@ -155,4 +147,16 @@ impl Shared {
     pub fn stop_all(&self) {
         self.is_stopping.store(true, Ordering::Relaxed);
     }
+}
+
+/// Writes an event that happens now to the log, as a sentence and as JSON, and returns it.
+pub fn log_event(server: NodeId, term: Term, kind: EventKind) -> Event {
+    let unix_us = micros(SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default());
+    let event = Event { unix_us, server: server.to_string(), term: term.0, kind };
+    match event.kind {
+        EventKind::Panicked { .. } => tracing::error!(event = %event.json(), "a thread panicked"),
+        EventKind::Fault { .. } => tracing::warn!(event = %event.json(), "{event}"),
+        _ => tracing::info!(event = %event.json(), "{event}"),
+    }
+    event
 }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use raftlab_node::role::Role;
 use raftlab_core::{Features, NodeId, Span, Time};
 use raftlab_node::replica::DiskIo;
 use raftlab_node::timers::Timing;
@@ -42,7 +43,7 @@ pub fn start_cluster(seed: u64, count: u64, spec: Spec, bugs: Arc<dyn HostBugs>)
 /// Returns the leader that a majority follows, if there is one.
 pub fn leader(world: &World) -> Option<NodeId> {
     let statuses: Vec<_> = world.servers().filter_map(|server| world.status(server.id)).collect();
-    let leads = statuses.iter().filter(|status| status.role == "leader");
+    let leads = statuses.iter().filter(|status| status.role == Role::Leader);
     let followed = |id: NodeId| statuses.iter().filter(|status| status.leader == Some(id)).count();
     let majority = world.servers().count() / 2 + 1;
     leads.map(|status| status.server).find(|id| followed(*id) >= majority)

@@ -14,11 +14,14 @@ use std::process::{Command, ExitStatus};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use raftlab_node::role::Role;
 use raftlab_check::failure::Failure;
 use raftlab_client::client::{Failure as RequestFailure, HttpRequest, Options, Server as Connection};
-use raftlab_core::NodeId;
+use raftlab_core::{Membership, NodeId, Voters};
 use raftlab_judge::history::Outcome;
-use raftlab_node::api::{EventDocument, Member, Members, PeerStatus, StatusDocument};
+use raftlab_node::api::{Member, Members, PeerStatus, Standing, StatusDocument};
+use raftlab_node::event::{Event, EventKind};
+use raftlab_node::peers::server_name;
 use raftlab_units::micros;
 use rustix::process::Signal;
 use serde::Deserialize;
@@ -53,8 +56,8 @@ pub struct Etcd {
     names: Mutex<BTreeMap<String, NodeId>>,
     /// Members according to the last server that listed them.
     members: Mutex<Members>,
-    /// Members that each server has listed, as text.
-    listed: Mutex<BTreeMap<NodeId, String>>,
+    /// Members that each server has listed.
+    listed: Mutex<BTreeMap<NodeId, Membership>>,
     syncs: Mutex<BTreeMap<NodeId, Syncs>>,
     /// Servers that were not added, because another change was in progress.
     refused: Mutex<BTreeSet<NodeId>>,
@@ -254,10 +257,10 @@ impl System for Etcd {
         let answer = connection.request(&request).await.ok();
         let names = lock(&processes.system.names).clone();
         let role = match raft.raft_state.as_str() {
-            "StateLeader" => "leader",
-            "StateCandidate" => "candidate",
-            "StatePreCandidate" => "pre-candidate",
-            _ => "follower",
+            "StateLeader" => Role::Leader,
+            "StateCandidate" => Role::Candidate,
+            "StatePreCandidate" => Role::PreCandidate,
+            _ => Role::Follower,
         };
         // A follower does not report its last index, so its commit index is used instead.
         let last = raft.progress.values().map(|own| own.matched).max().unwrap_or(0).max(raft.commit);
@@ -278,7 +281,7 @@ impl System for Etcd {
             // A learner does not list the members.
             let members = lock(&processes.system.members).clone();
             let own = members.members.iter().find(|own| own.server == name.to_string())?;
-            (own.standing == "learner").then_some(members)?
+            (own.standing == Standing::Learner).then_some(members)?
         };
         let Syncs { p50_us: fsync_p50_us, p99_us: fsync_p99_us, .. } =
             lock(&processes.system.syncs).get(&name).cloned().unwrap_or_default();
@@ -289,7 +292,7 @@ impl System for Etcd {
             version: processes.system.version.clone(),
             pid: 0,
             uptime_ms: u64::try_from(age.as_millis()).unwrap_or(u64::MAX),
-            role: role.into(),
+            role,
             term: raft.term,
             leader: names.get(&raft.lead).map(ToString::to_string),
             commit: raft.commit,
@@ -310,7 +313,7 @@ impl System for Etcd {
         let mut reader = LogReader::new(name);
         follow::read_log(&processes, name, |line| {
             let event = reader.read(line, &processes)?;
-            let kind = ["truncated", "restored"].into_iter().find(|kind| *kind == event.kind);
+            let kind = ["truncated", "restored"].into_iter().find(|kind| *kind == event.kind.name());
             lock(&processes.system.reported).extend(kind.map(|kind| (name, kind)));
             Some(event)
         })
@@ -451,29 +454,27 @@ fn url(address: SocketAddr) -> String {
 
 fn members_of(processes: &Processes<Etcd>, members: &[EtcdMember]) -> Members {
     let member = |own: &EtcdMember| {
-        let standing = if own.is_learner { "learner" } else { "voter" };
+        let standing = if own.is_learner { Standing::Learner } else { Standing::Voter };
         let server = own.name(processes)?.to_string();
-        Some(Member { server, standing: standing.into(), peer: None, http: None })
+        Some(Member { server, standing, peer: None, http: None })
     };
     let mut members: Vec<_> = members.iter().filter_map(member).collect();
     members.sort_by(|one, other| one.server.cmp(&other.server));
-    let voters = members.iter().filter(|member| member.standing == "voter").count();
+    let voters = members.iter().filter(|member| member.standing == Standing::Voter).count();
     let quorum = voters / 2 + 1;
     Members { quorum, tolerates: voters.saturating_sub(quorum), members }
 }
 
 /// Records the members that a server knows, if they have changed.
 fn report_members(processes: &Processes<Etcd>, (name, term, now): (NodeId, u64, Moment), members: &Members) {
-    let of = |standing: &str| {
-        let members = members.members.iter().filter(|member| member.standing == standing);
-        members.map(|member| member.server.as_str()).collect::<Vec<_>>().join(" ")
+    let of = |standing: Standing| {
+        let members = members.members.iter().filter(move |member| member.standing == standing);
+        members.filter_map(|member| server_name(&member.server).ok())
     };
-    let (voters, learners) = (of("voter"), of("learner"));
-    let text =
-        if learners.is_empty() { format!("{{{voters}}}") } else { format!("{{{voters} | {learners}}}") };
-    if lock(&processes.system.listed).insert(name, text.clone()).as_ref() != Some(&text) {
-        let (server, kind) = (name.to_string(), "members".into());
-        let event = EventDocument { unix_us: now.unix_us, server, term, kind, text };
+    let members = Membership::of(Voters::new(of(Standing::Voter))).with_learners(of(Standing::Learner));
+    if lock(&processes.system.listed).insert(name, members.clone()).as_ref() != Some(&members) {
+        let kind = EventKind::Members { members, since: None };
+        let event = Event { unix_us: now.unix_us, server: name.to_string(), term, kind };
         processes.run.add_event(now.at_us, event);
     }
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use raftlab_client::client::Server as Connection;
 use raftlab_core::NodeId;
-use raftlab_node::api::EventDocument;
+use raftlab_node::event::Event;
 
 use super::Processes;
 use super::incarnation::{self, Incarnation};
@@ -31,7 +31,7 @@ pub fn follow<S: System>(processes: &Arc<Processes<S>>, server: NodeId) {
 pub async fn read_log<S: System>(
     processes: &Processes<S>,
     name: NodeId,
-    mut event: impl FnMut(&[u8]) -> Option<EventDocument>,
+    mut event: impl FnMut(&[u8]) -> Option<Event>,
 ) {
     let run = &processes.run;
     let Ok(mut file) = File::open(run.dir().join(format!("{name}.log"))) else { return };

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use raftlab_client::load::Report;
 use raftlab_core::{NodeId, Time};
-use raftlab_node::api::EventDocument;
+use raftlab_node::event::EventKind;
+use raftlab_node::peers::server_name;
 use raftlab_node::metrics;
-use raftlab_sim::{ClientId, ClientResponse, FinishedRequest, ServerEvent, World};
+use raftlab_sim::{ClientId, ClientResponse, FinishedRequest, World};
 use tokio::sync::watch;
 
 use super::clients::Crew;
@@ -121,17 +122,16 @@ impl Inner {
     }
 
     fn record_events(&mut self, run: &Recording) {
-        for ServerEvent { at, server, term, kind, text } in self.world.take_events() {
-            let log = format!("{}  INFO term={} {text}\n", wall_clock(at.0), term.0);
-            self.logs.entry(format!("{server}.log")).or_default().push_str(&log);
-            if kind == "ended" {
+        for event in self.world.take_events() {
+            let log = format!("{}  INFO {event} event={}\n", wall_clock(event.unix_us), event.json());
+            self.logs.entry(format!("{}.log", event.server)).or_default().push_str(&log);
+            if let (EventKind::Ended { error }, Ok(server)) = (&event.kind, server_name(&event.server)) {
                 let incarnation = self.world.server(server).map(|server| server.incarnations);
-                let text = format!("{server} ended by itself: {text}");
+                let text = format!("{server} ended by itself: {error}");
                 run.add_crash(run.now(), ("end", None), server, &text, incarnation);
-                continue;
+            } else {
+                run.add_event(event.unix_us, event);
             }
-            let (server, kind) = (server.to_string(), kind.to_string());
-            run.add_event(at.0, EventDocument { unix_us: at.0, server, term: term.0, kind, text });
         }
     }
 }

@@ -3,6 +3,7 @@
 
 use std::fmt;
 
+use raftlab_node::role::Role;
 use raftlab_core::{Index, NodeId, Span, Term};
 use raftlab_node::chaos::DiskFault;
 use raftlab_node::kv::Operation;
@@ -135,7 +136,7 @@ impl Run<'_> {
         while self.world.now().0 < until {
             self.pass(self.world.now().0 + LOOKS_EVERY_US);
             let leads =
-                self.world.status(*leader).is_some_and(|own| own.role == "leader" && own.term == *term);
+                self.world.status(*leader).is_some_and(|own| own.role == Role::Leader && own.term == *term);
             if !leads || self.leader() != Some(*leader) {
                 let now = self.describe();
                 return Some(format!("{leader} is no longer leader of term {}: {now}", term.0));

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::path::Path;
 
+use raftlab_node::event::EventKind;
 use raftlab_judge::history::{History, Operation, Outcome};
 use raftlab_units::format::{float, grouped};
 
@@ -132,10 +133,12 @@ pub fn figures(report: &Document, violated: &str, dir: &Path) -> Vec<Figure> {
 
 /// Describes how many uncommitted entries were truncated, and at which servers.
 fn truncated(events: &[EventLine]) -> Amount {
-    let truncations = events.iter().map(|line| &line.event).filter(|event| event.kind == "truncated");
-    let all: Vec<_> = truncations
-        .filter_map(|event| Some(format!("{} at {}", event.text.split(' ').next()?, event.server)))
-        .collect();
+    let describe = |line: &EventLine| match line.event.kind {
+        EventKind::Truncated { count: Some(count), .. } => Some(format!("{count} at {}", line.event.server)),
+        EventKind::Truncated { .. } => Some(format!("entries at {}", line.event.server)),
+        _ => None,
+    };
+    let all: Vec<_> = events.iter().filter_map(describe).collect();
     Amount::Fact(if all.is_empty() { "none".into() } else { all.join(", ") })
 }
 

@@ -1,8 +1,8 @@
 //! Events from etcd's log.
 
 use raftlab_core::{NodeId, Term};
-use raftlab_node::api::EventDocument;
-use raftlab_node::role::RoleReason;
+use raftlab_node::event::{Event, EventKind};
+use raftlab_node::role::{Role, RoleReason};
 use serde::Deserialize;
 
 use super::{Etcd, url};
@@ -14,7 +14,7 @@ use crate::cluster::processes::Processes;
 pub struct LogReader {
     server: NodeId,
     term: u64,
-    role: String,
+    role: Role,
     /// Reason for the next change of role, as far as the log has given one.
     reason: Option<RoleReason>,
     /// True while the server reads its own term from its disk.
@@ -35,11 +35,11 @@ struct Line {
 impl LogReader {
     /// Creates the reader of a server's log.
     pub fn new(server: NodeId) -> LogReader {
-        LogReader { server, term: 0, role: "follower".into(), reason: None, is_starting: true }
+        LogReader { server, term: 0, role: Role::Follower, reason: None, is_starting: true }
     }
 
     /// Returns the event that a line describes, if it does.
-    pub fn read(&mut self, line: &[u8], processes: &Processes<Etcd>) -> Option<EventDocument> {
+    pub fn read(&mut self, line: &[u8], processes: &Processes<Etcd>) -> Option<Event> {
         let Line { ts, msg, added, urls } = serde_json::from_slice(line).ok()?;
         let system = &processes.system;
         if let Some(id) = added {
@@ -53,65 +53,43 @@ impl LogReader {
         }
         if let Some(refused) = refused(&msg, processes) {
             lock(&system.refused).insert(refused);
-            let text = format!(
-                "ignores the request to add {refused}: another change is in progress (dissertation 4.1)"
-            );
-            return self.document(&ts, "refused", text);
+            return self.at(&ts, EventKind::Refused { learner: refused.to_string() });
         }
         let name = |id: &str| lock(&system.names).get(id.trim_matches(['[', ']'])).copied();
-        let (kind, text) = self.event(&msg, &name)?;
-        self.document(&ts, kind, text)
+        let kind = self.event(&msg, &name)?;
+        self.at(&ts, kind)
     }
 
-    fn document(&self, ts: &str, kind: &str, text: String) -> Option<EventDocument> {
+    fn at(&self, ts: &str, kind: EventKind) -> Option<Event> {
         let unix_us = ts.parse::<jiff::Timestamp>().ok()?.as_microsecond().try_into().ok()?;
         let server = self.server.to_string();
-        Some(EventDocument { unix_us, server, term: self.term, kind: kind.into(), text })
+        Some(Event { unix_us, server, term: self.term, kind })
     }
 
-    /// Returns the kind and the text of an event. `name` returns the server with a member id.
-    fn event(&mut self, msg: &str, name: &dyn Fn(&str) -> Option<NodeId>) -> Option<(&'static str, String)> {
+    /// Returns the event in a message. `name` returns the server with a member id.
+    fn event(&mut self, msg: &str, name: &dyn Fn(&str) -> Option<NodeId>) -> Option<EventKind> {
         let words: Vec<&str> = msg.split_whitespace().collect();
         let number = |text: &str| text.trim_end_matches([']', ',']).parse::<u64>().ok();
         let after = |word: &str| words.iter().position(|own| *own == word).and_then(|at| words.get(at + 1));
         match &words[..] {
-            [_, "became", role, "at", "term", term] => return self.change(role, number(term)?),
+            [_, "became", role, "at", "term", term] => return self.change(role.parse().ok()?, number(term)?),
             ["raft.node:", _, "elected", "leader", leader, ..]
             | ["raft.node:", _, "changed", "leader", _, _, "to", leader, ..] => {
-                return Some(("leader", format!("{} leads", name(leader)?)));
+                return Some(EventKind::Leader { leader: name(leader)?.to_string() });
             }
-            [
-                "found",
-                "conflict",
-                "at",
-                "index",
-                index,
-                "[existing",
-                "term:",
-                old,
-                "conflicting",
-                "term:",
-                new,
-            ] => {
-                let (old, new) = (number(old)?, number(new)?);
-                let text = format!(
-                    "entries from index {index} truncated: term {old} conflicts with the leader's term {new} (§5.3)"
-                );
-                return Some(("truncated", text));
+            ["found", "conflict", "at", "index", index, "[existing", ..] => {
+                return Some(EventKind::Truncated { count: None, from: number(index) });
             }
             [.., "restored", "snapshot", "[index:", index, "term:", _] if msg.contains("lastindex") => {
-                return Some((
-                    "restored",
-                    format!("installed the leader's snapshot up to {}", number(index)?),
-                ));
+                return Some(EventKind::Restored { through: number(index) });
             }
             [_, "is", "starting", "a", "new", "election", ..] => self.reason = Some(RoleReason::NoLeader),
             [_, "stepped", "down", "to", "follower", ..] => self.reason = Some(RoleReason::NoMajority),
             _ if msg.contains("received MsgTimeoutNow from") => {
-                self.reason = name(after("from")?).map(RoleReason::Transfer);
+                self.reason = Some(RoleReason::Transfer(name(after("from")?)));
             }
             [.., "with", "higher", "term", "from", from, "[term:", term] => {
-                self.reason = Some(RoleReason::NewerTerm(name(from)?, Term(number(term)?)));
+                self.reason = Some(RoleReason::NewerTerm(Some(name(from)?), Term(number(term)?)));
             }
             _ => {}
         }
@@ -119,23 +97,17 @@ impl LogReader {
     }
 
     /// Returns the event of a new role or term.
-    fn change(&mut self, role: &str, term: u64) -> Option<(&'static str, String)> {
+    fn change(&mut self, role: Role, term: u64) -> Option<EventKind> {
         let reason = self.reason.take();
         let is_start = self.is_starting && reason.is_none();
-        let why = match (role, reason) {
-            ("leader", _) => RoleReason::Votes.to_string(),
-            ("candidate", _) if self.role == "pre-candidate" => RoleReason::PreVotes.to_string(),
-            (_, Some(reason)) => reason.to_string(),
-            (_, None) => "another server leads this term (§5.2)".into(),
+        let reason = match (self.role, role) {
+            (_, Role::Leader) => RoleReason::Votes,
+            (Role::PreCandidate, Role::Candidate) => RoleReason::PreVotes,
+            _ => reason.unwrap_or(RoleReason::Follows(None)),
         };
-        let change = if self.role == role {
-            format!("{role} moves to")
-        } else {
-            format!("{} ⇨ {role} in", self.role)
-        };
-        let is_new = self.role != role || self.term != term;
-        (self.role, self.term, self.is_starting) = (role.into(), term, is_start);
-        (is_new && !is_start).then(|| ("role", format!("{change} term {term}: {why}")))
+        let (from, is_new) = (self.role, self.role != role || self.term != term);
+        (self.role, self.term, self.is_starting) = (role, term, is_start);
+        (is_new && !is_start).then_some(EventKind::Role { from, to: role, reason })
     }
 }
 

@@ -1,8 +1,9 @@
 //! Events from the log of hashicorp/raft, which are JSON.
 
-use raftlab_core::NodeId;
-use raftlab_node::api::EventDocument;
-use raftlab_node::role::RoleReason;
+use raftlab_core::{Membership, NodeId, Term, Voters};
+use raftlab_node::event::{Event, EventKind};
+use raftlab_node::peers::server_name;
+use raftlab_node::role::{Role, RoleReason};
 use serde_json::Value;
 
 use super::Hashicorp;
@@ -14,9 +15,9 @@ use crate::cluster::processes::Processes;
 pub struct LogReader {
     server: NodeId,
     term: u64,
-    role: &'static str,
+    role: Role,
     /// Reason for the next change of role, as far as the log has given one.
-    reason: Option<String>,
+    reason: Option<RoleReason>,
     /// True until the server takes its first role.
     is_starting: bool,
     /// True if the server wants to start an election. With pre-vote, its term may stay the same.
@@ -26,23 +27,22 @@ pub struct LogReader {
 impl LogReader {
     /// Creates the reader of a server's log.
     pub fn new(server: NodeId) -> LogReader {
-        LogReader { server, term: 0, role: "follower", reason: None, is_starting: true, is_electing: false }
+        LogReader { server, term: 0, role: Role::Follower, reason: None, is_starting: true, is_electing: false }
     }
 
     /// Returns the event that a line describes, if it does.
-    pub fn read(&mut self, line: &[u8], processes: &Processes<Hashicorp>) -> Option<EventDocument> {
+    pub fn read(&mut self, line: &[u8], processes: &Processes<Hashicorp>) -> Option<Event> {
         let line: Value = serde_json::from_slice(line).ok()?;
-        let (kind, text) = self.event(&line, processes)?;
-        let reported = ["truncated", "restored"].into_iter().find(|own| *own == kind);
+        let kind = self.event(&line, processes)?;
+        let reported = ["truncated", "restored"].into_iter().find(|own| *own == kind.name());
         lock(&processes.system.reported).extend(reported.map(|kind| (self.server, kind)));
         let time: jiff::Timestamp = line["@timestamp"].as_str()?.parse().ok()?;
         let (unix_us, server) = (time.as_microsecond().try_into().ok()?, self.server.to_string());
-        Some(EventDocument { unix_us, server, term: self.term, kind: kind.into(), text })
+        Some(Event { unix_us, server, term: self.term, kind })
     }
 
-    /// Returns the kind and the text of an event.
-    fn event(&mut self, line: &Value, processes: &Processes<Hashicorp>) -> Option<(&'static str, String)> {
-        let because = |reason: RoleReason| Some(reason.to_string());
+    /// Returns the event in a line.
+    fn event(&mut self, line: &Value, processes: &Processes<Hashicorp>) -> Option<EventKind> {
         let text = |name: &str| line[name].as_str().unwrap_or_default();
         match text("@message") {
             "initial configuration" => {
@@ -54,65 +54,61 @@ impl LogReader {
                 let is_news = term > self.term && !self.is_starting;
                 self.term = term;
                 if std::mem::take(&mut self.is_electing) {
-                    return self.change("candidate");
+                    return self.change(Role::Candidate);
                 }
-                let why = "another server is in this term (§5.1)";
-                if is_news && self.role == "follower" {
-                    return Some(("role", format!("follower moves to term {term}: {why}")));
+                let reason = RoleReason::NewerTerm(None, Term(term));
+                if is_news && self.role == Role::Follower {
+                    return Some(EventKind::Role { from: self.role, to: self.role, reason });
                 }
-                self.reason = is_news.then(|| why.into());
+                self.reason = is_news.then_some(reason);
             }
             "heartbeat timeout reached, starting election"
             | "Election timeout reached, restarting election" => {
-                self.reason = because(RoleReason::NoLeader);
+                self.reason = Some(RoleReason::NoLeader);
             }
             "failed to contact quorum of nodes, stepping down" => {
-                self.reason = because(RoleReason::NoMajority);
+                self.reason = Some(RoleReason::NoMajority);
             }
-            "peer has newer term, stopping replication" if self.role == "leader" => {
-                self.reason = Some("a follower has a newer term (§5.1)".into());
+            "peer has newer term, stopping replication" if self.role == Role::Leader => {
+                self.reason = Some(RoleReason::FollowerHasNewerTerm);
             }
-            "failed to commit logs" => self.reason = Some("its disk failed".into()),
-            "removed ourself, transitioning to follower" => self.reason = because(RoleReason::Removed),
+            "failed to commit logs" => self.reason = Some(RoleReason::FailedDisk),
+            "removed ourself, transitioning to follower" => self.reason = Some(RoleReason::Removed),
             "entering candidate state" => {
                 // If no timeout was logged before, only a leadership transfer can have started this election.
-                let transfer = || "the leader transfers leadership to it (dissertation 3.10)".into();
-                self.reason = self.reason.take().or_else(|| Some(transfer()));
+                self.reason = self.reason.or(Some(RoleReason::Transfer(None)));
                 self.is_electing = true;
             }
             "entering leader state" => {
-                self.reason = because(RoleReason::Votes);
-                return self.change("leader");
+                self.reason = Some(RoleReason::Votes);
+                return self.change(Role::Leader);
             }
-            "entering follower state" if std::mem::take(&mut self.is_electing) && self.role == "follower" => {
+            "entering follower state" if std::mem::take(&mut self.is_electing) && self.role == Role::Follower => {
                 self.reason = None;
             }
-            "entering follower state" => return self.change("follower"),
-            "new leader" => return Some(("leader", format!("{} leads", text("leader")))),
-            "new configuration" => return Some(("members", text("members").into())),
-            "clearing log suffix" => {
-                let from = &line["from"];
-                let text =
-                    format!("entries from index {from} truncated: conflict with the leader's log (§5.3)");
-                return Some(("truncated", text));
+            "entering follower state" => return self.change(Role::Follower),
+            "new leader" => return Some(EventKind::Leader { leader: text("leader").into() }),
+            "new configuration" => {
+                // `{n1 n2 n3 | n4}`: voters, then learners.
+                let members = text("members").trim_matches(['{', '}']);
+                let (voters, learners) = members.split_once('|').unwrap_or((members, ""));
+                let names = |list: &str| list.split(' ').flat_map(server_name).collect::<Vec<_>>();
+                let members = Membership::of(Voters::new(names(voters))).with_learners(names(learners));
+                return Some(EventKind::Members { members, since: None });
             }
-            "snapshot complete up to" => {
-                return Some(("snapshot", format!("took a snapshot up to {}", line["index"])));
-            }
-            "Installed remote snapshot" => {
-                return Some(("restored", "installed the leader's snapshot".into()));
-            }
+            "clearing log suffix" => return Some(EventKind::Truncated { count: None, from: line["from"].as_u64() }),
+            "snapshot complete up to" => return Some(EventKind::Snapshot { through: line["index"].as_u64()? }),
+            "Installed remote snapshot" => return Some(EventKind::Restored { through: None }),
             _ => {}
         }
         None
     }
 
     /// Returns the event of a new role.
-    fn change(&mut self, role: &'static str) -> Option<(&'static str, String)> {
-        let reason = self.reason.take().unwrap_or_else(|| "another server leads this term (§5.2)".into());
-        let (old, is_start) = (self.role, self.is_starting);
+    fn change(&mut self, role: Role) -> Option<EventKind> {
+        let reason = self.reason.take().unwrap_or(RoleReason::Follows(None));
+        let (from, is_start) = (self.role, self.is_starting);
         (self.role, self.is_starting) = (role, false);
-        let change = if old == role { format!("{role} moves to") } else { format!("{old} ⇨ {role} in") };
-        (!is_start).then(|| ("role", format!("{change} term {}: {reason}", self.term)))
+        (!is_start).then_some(EventKind::Role { from, to: role, reason })
     }
 }

@@ -1,8 +1,7 @@
 //! The load generator: many clients, each of which sends its next request when it has the response to the last one.
 //!
-//! A [`Worker`] decides what one client sends and when. It has no clock and no socket, so it can be used in two ways.
-//! [`start`] connects workers to real servers: to any [`Target`], so that other systems can be compared with this one.
-//! The lab's simulator passes their requests to simulated servers, in virtual time.
+//! A [`Worker`] decides what one client sends and when. [`start`] connects workers to real servers: to
+//! any [`Target`], so that other systems can be compared with this one.
 //!
 //! **Closed loop.** A waiting client sends nothing. So a slow cluster gets fewer requests, and long latencies count
 //! less than they would for users who arrive independently of each other (coordinated omission).
@@ -10,26 +9,20 @@
 //! **Histories.** Every value is written only once, because it contains the number of its client and a counter. So
 //! the history of all operations shows which write each read has seen.
 
-mod report;
 mod target;
-mod worker;
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use raftlab_node::clock::monotonic_micros;
+use raftlab_node::load::{Plan, Report, STOP_TIMEOUT, Worker};
 use raftlab_node::operation::{Operation, Outcome};
 use raftlab_units::micros;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-pub use self::report::{Latencies, Report};
 pub use self::target::{Target, outcome};
-pub use self::worker::{Mix, Plan, Worker};
-
-/// Time that requests in progress may still take after a load was stopped.
-pub const STOP_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Resolution of tokio's timers, in microseconds.
 const TIMER_TICK_US: u64 = 1000;

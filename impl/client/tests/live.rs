@@ -9,7 +9,8 @@ use serde_json::Value;
 
 use crate::support::{Cluster, free_tcp, free_udp, wait_for};
 use raftlab_client::client::{Client, Options};
-use raftlab_client::load::{Limits, Mix, Plan, start};
+use raftlab_client::load::{Limits, start};
+use raftlab_node::load::{Mix, Plan};
 use raftlab_node::operation::{Action, Operation};
 
 fn ctl(cluster: &Cluster, arguments: &[&str]) -> (Option<i32>, String, String) {

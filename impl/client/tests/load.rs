@@ -7,7 +7,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use raftlab_client::client::{Client, Failure, Options, Reason};
-use raftlab_client::load::{Limits, Mix, Plan, Report, Running, Target, start};
+use raftlab_client::load::{Limits, Running, Target, start};
+use raftlab_node::load::{Mix, Plan, Report};
 use raftlab_node::operation::{Action, Operation, Outcome};
 
 use crate::stub::Cluster;

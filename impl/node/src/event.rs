@@ -125,8 +125,9 @@ impl Event {
 
     /// Returns the first half of the event's sentence: what happened.
     pub fn summary(&self) -> String {
-        let suffix =
-            |words: &str, index: &Option<u64>| index.map_or(String::new(), |index| format!(" {words} {index}"));
+        let suffix = |words: &str, index: &Option<u64>| {
+            index.map_or(String::new(), |index| format!(" {words} {index}"))
+        };
         match &self.kind {
             EventKind::Role { from, to, .. } if from == to => format!("{to} moves to term {}", self.term),
             EventKind::Role { from, to, .. } => format!("{from} ⇨ {to} in term {}", self.term),
@@ -137,7 +138,9 @@ impl Event {
                 format!("installed the leader's snapshot{}", suffix("up to", through))
             }
             EventKind::Truncated { count: Some(1), .. } => "1 uncommitted entry truncated".into(),
-            EventKind::Truncated { count: Some(count), .. } => format!("{count} uncommitted entries truncated"),
+            EventKind::Truncated { count: Some(count), .. } => {
+                format!("{count} uncommitted entries truncated")
+            }
             EventKind::Truncated { from, .. } => format!("entries{} truncated", suffix("from index", from)),
             EventKind::Refused { learner } => format!("ignores the request to add {learner}"),
             EventKind::Fault { request } => format!("injecting a fault: {request:?}"),

@@ -27,6 +27,7 @@
 //! | [`kv`] | state machine: keys, values, client sessions |
 //! | [`wire`] | datagrams between servers |
 //! | [`peers`] | names and addresses of the servers |
+//! | [`protocol`] | flags that set how the protocol works |
 //! | [`timers`], [`clock`] | timeouts, and a clock that faults can distort |
 //! | [`journal`] | recording of every input of the core, for replay |
 //! | [`status`], [`role`] | state of a server, and why it took its role |
@@ -35,7 +36,7 @@
 //! | [`metrics`] | all of these as one JSON document, and as a Prometheus page |
 //! | [`api`] | request and response bodies of the HTTP API |
 //! | [`chaos`] | fault injection |
-//! | [`operation`], [`retry`] | operations of a client, and its retries |
+//! | [`operation`], [`retry`], [`load`] | operations of a client, its retries, and the clients of a load |
 //!
 //! # Invariants
 //!
@@ -55,10 +56,12 @@ pub mod disk;
 pub mod event;
 pub mod journal;
 pub mod kv;
+pub mod load;
 pub mod metrics;
 pub mod node;
 pub mod operation;
 pub mod peers;
+pub mod protocol;
 pub mod replica;
 pub mod retry;
 pub mod role;

@@ -100,7 +100,11 @@ pub fn members(status: &Status, addresses: &Peers) -> Members {
         let address = addresses.get(server);
         Member {
             server: server.to_string(),
-            standing: if status.membership.voters().contains(server) { Standing::Voter } else { Standing::Learner },
+            standing: if status.membership.voters().contains(server) {
+                Standing::Voter
+            } else {
+                Standing::Learner
+            },
             peer: address.map(|address| address.peer),
             http: address.and_then(|address| address.http),
         }

@@ -4,8 +4,10 @@
 
 use std::fmt;
 
+use serde::{Deserialize, Serialize};
+
 /// One request of one client for one key, with its outcome.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Operation {
     /// Number of the client.
     pub client: u64,
@@ -16,18 +18,22 @@ pub struct Operation {
     /// Time just before the request was sent, in microseconds on a clock that all clients share.
     pub start_us: u64,
     /// Time just after the response arrived, in microseconds on the same clock. `None` without a response.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub end_us: Option<u64>,
     /// Outcome, as far as the client knows.
     pub outcome: Outcome,
     /// Time at which the client stopped waiting, in microseconds on the same clock as `start_us`. `None` if the outcome
     /// is known. The request may still take effect later.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub gave_up_us: Option<u64>,
     /// Reason why the operation failed, or why its outcome is unknown, if the client knows it.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
 }
 
 /// A request.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
 pub enum Action {
     /// Writes a value.
     Put(String),
@@ -45,7 +51,8 @@ pub enum Action {
 }
 
 /// The outcome of an operation, as its client knows it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
 pub enum Outcome {
     /// A put or delete took effect.
     Done,

@@ -45,7 +45,8 @@ pub trait Observer: std::fmt::Debug + Send {
 }
 
 /// Behavior of a leader while its own disk writes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, strum::EnumString)]
+#[strum(serialize_all = "lowercase")]
 pub enum DiskIo {
     /// The leader sends entries to its followers while it writes them (dissertation 10.2.1).
     #[default]

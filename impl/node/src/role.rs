@@ -7,8 +7,22 @@ use serde::{Deserialize, Serialize};
 use strum::{EnumString, IntoStaticStr, VariantArray};
 
 /// Role of a server, without the state that the core keeps for it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[derive(strum::Display, EnumString, IntoStaticStr, VariantArray)]
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    Serialize,
+    Deserialize,
+    strum::Display,
+    EnumString,
+    IntoStaticStr,
+    VariantArray,
+)]
 #[serde(rename_all = "kebab-case")]
 #[strum(serialize_all = "kebab-case")]
 pub enum Role {
@@ -138,7 +152,8 @@ impl Before {
 
 impl fmt::Display for RoleReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let name = |server: &Option<NodeId>| server.map_or("another server".into(), |server| server.to_string());
+        let name =
+            |server: &Option<NodeId>| server.map_or("another server".into(), |server| server.to_string());
         match self {
             RoleReason::Started => f.write_str("it has started"),
             RoleReason::NoLeader => f.write_str("it hears from no leader (§5.2)"),

@@ -39,11 +39,11 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use raftlab_core::{Config, Message, NodeId, Span, Term, Time};
-use raftlab_node::event::EventKind;
 use raftlab_node::amnesia::{Amnesia, AmnesiaGuard};
 use raftlab_node::chaos::{ChaosRequest, DiskFault, FaultCounters};
 use raftlab_node::clock::Clock;
 use raftlab_node::disk::{Directory, FaultyDirectory, SharedDiskFault, create_durably};
+use raftlab_node::event::EventKind;
 use raftlab_node::journal::Journal;
 use raftlab_node::kv::{SESSIONS_MAX, Store};
 use raftlab_node::node::{Event, Node, Output, Reply, Request, Settings};
@@ -55,11 +55,11 @@ use raftlab_node::wal::{Identity, OpenError, Opened, Recovery, SEGMENT_BYTES, Wa
 use raftlab_node::wire::{Codec, Key, Limits};
 
 use self::core_thread::{Core, Disk};
-pub(crate) use self::shared::log_event;
 pub use self::error::{ChaosError, EndError, Rejected, StartError};
 use self::inbox::Inbox;
 use self::inputs::{Inputs, SendError};
 pub use self::shared::Shared;
+pub(crate) use self::shared::log_event;
 use self::transport::{KnownPeers, Listener, Port, Transport};
 
 /// Maximum number of clients that wait for the cluster.

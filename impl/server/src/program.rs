@@ -27,7 +27,7 @@ use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
 use self::flags::LogFormat;
-pub use self::flags::{Flags, MAX_ENTRIES, RaftFlags, cluster_id};
+pub use self::flags::{Flags, RaftFlags, cluster_id};
 use crate::http::{self, App};
 use crate::process::{EndError, Handle, Process, StartError, log_event};
 
@@ -122,7 +122,8 @@ fn run(flags: &Flags) -> Result<(), Failure> {
     let options = flags.options()?;
     let (cluster, reads) = (options.cluster, options.config.features().reads);
     let (server, address) = (options.config.id(), options.address);
-    let server_cell = stop_when_asked(server, flags.until_stdin_closes).map_err(io("cannot handle signals"))?;
+    let server_cell =
+        stop_when_asked(server, flags.until_stdin_closes).map_err(io("cannot handle signals"))?;
     log_panics(server);
     let process = Process::start(options)?;
     let recovery = process.recovery();

@@ -6,13 +6,13 @@ use std::sync::atomic::Ordering;
 use std::sync::mpsc::channel;
 use std::time::{Duration, Instant};
 
-use raftlab_node::role::Role;
 use raftlab_core::{Config, Features, NodeId, Request, Sequence, SessionId, Span, Voters};
 use raftlab_node::chaos::{ChaosRequest, DiskFault};
 use raftlab_node::kv::{Bytes, Command, Operation, Outcome};
 use raftlab_node::node::{self, Reply, Settings};
 use raftlab_node::peers::{Address, Peers};
 use raftlab_node::replica::DiskIo;
+use raftlab_node::role::Role;
 use raftlab_node::timers::Timing;
 use raftlab_node::wire::{Key, KeyError, Limits};
 use raftlab_server::process::{Handle, Options, Process, StartError};

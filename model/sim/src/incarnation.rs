@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raftlab_core::{Body, Index, Message, NodeId, Raft, Role, Span, Term, Time, Timer};
-use raftlab_node::event::EventKind;
 use raftlab_node::amnesia::{Amnesia, Claims};
 use raftlab_node::chaos::{DiskFault, Fault, FaultCounters};
 use raftlab_node::disk::MemoryDisk;
+use raftlab_node::event::EventKind;
 use raftlab_node::kv::Store;
 use raftlab_node::node::{Event, Node, Output, Reply, Request, RequestId};
 use raftlab_node::status::Status;

@@ -6,6 +6,7 @@ use raftlab_core::{Config, ConfigError, Features, Index, NodeId, Span, Time, Vot
 use raftlab_node::chaos::{DiskFault, Fault, FaultCounters, Links};
 use raftlab_node::clock::Clock;
 use raftlab_node::disk::{self, MemoryDisk};
+use raftlab_node::event::EventKind;
 use raftlab_node::metrics::Metrics;
 use raftlab_node::node::{Node, Settings};
 use raftlab_node::peers::Peers;
@@ -380,7 +381,8 @@ impl Server {
         if self.clock.rate_ppm() != TRUE_RATE_PPM {
             self.fired.increment(Fault::ClockRate);
         }
-        self.leader_changes += out.events.iter().filter(|(_, kind, _)| *kind == "leader").count() as u64;
+        self.leader_changes +=
+            out.events.iter().filter(|(_, kind)| matches!(kind, EventKind::Leader { .. })).count() as u64;
         out
     }
 

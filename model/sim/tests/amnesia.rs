@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use raftlab_node::role::Role;
 use raftlab_core::{Change, NodeId};
 use raftlab_node::chaos::LinkFault;
 use raftlab_node::kv::Operation;
+use raftlab_node::role::Role;
 use raftlab_node::wal::Damage;
 use raftlab_sim::{
     ClientRequest, ClientResponse, Durations, HostBugs, JoinMode, NoBugs, NoObserver, Refusal, Spec, World,

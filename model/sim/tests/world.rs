@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use raftlab_node::role::Role;
 use raftlab_core::{Features, Lease, NodeId, ReadMode, Span, Time};
 use raftlab_node::chaos::{DiskFault, Fault, LinkFault};
 use raftlab_node::kv::{Bytes, Operation, Response};
+use raftlab_node::role::Role;
 use raftlab_node::timers::Timing;
 use raftlab_node::wal::Damage;
 use raftlab_sim::host::StartError;
@@ -139,8 +139,7 @@ fn a_crashed_leader_is_replaced() {
     let second = elect_leader(&mut world);
     assert!(second != first && world.status(second).unwrap().term > term);
     let notes = world.take_events();
-    let became_leader =
-        |note: &&raftlab_node::event::Event| note.role() == Some(Role::Leader);
+    let became_leader = |note: &&raftlab_node::event::Event| note.role() == Some(Role::Leader);
     assert_eq!(notes.iter().filter(became_leader).count(), 2, "{notes:?}");
 }
 

@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use raftlab_check::failure::Failure;
-use raftlab_client::load::{Mix, Plan};
+use raftlab_node::load::{Mix, Plan};
 use raftlab_node::syncs::percentile;
 use raftlab_units::format::duration;
 use tokio::sync::mpsc::UnboundedSender;

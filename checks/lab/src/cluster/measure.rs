@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use raftlab_check::failure::Failure;
 use raftlab_check::verdict::exit;
-use raftlab_client::load::{Mix, Plan, Report};
+use raftlab_node::load::{Mix, Plan, Report};
 use raftlab_units::format::{float, latency};
 
 use super::view::View;

@@ -20,10 +20,10 @@ use std::time::Duration;
 
 use raftlab_check::failure::Failure;
 use raftlab_check::verdict::exit;
-use raftlab_client::load::STOP_TIMEOUT;
 use raftlab_core::{Change, NodeId, Span};
 use raftlab_node::api::StatusDocument;
 use raftlab_node::chaos::{Direction, DiskFault, LinkFault};
+use raftlab_node::load::STOP_TIMEOUT;
 use raftlab_sim::host::StartError;
 use raftlab_sim::server::Server;
 use raftlab_sim::{

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use raftlab_node::api::Standing;
-use raftlab_node::role::Role;
 use raftlab_core::NodeId;
+use raftlab_node::api::Standing;
 use raftlab_node::api::StatusDocument;
 use raftlab_node::peers::server_name;
+use raftlab_node::role::Role;
 
 /// Status of each running server; `None` if it does not answer.
 #[derive(Clone, Debug, Default)]
@@ -36,7 +36,9 @@ impl View {
     /// Returns how many servers are leaders and heard from a majority of the voters that they know during the last
     /// `moments`.
     pub fn leaders_heard_within(&self, moments: Duration) -> usize {
-        self.statuses().filter(|status| status.role == Role::Leader && hears_majority(status, moments)).count()
+        self.statuses()
+            .filter(|status| status.role == Role::Leader && hears_majority(status, moments))
+            .count()
     }
 
     /// Returns whether a running server has a majority behind it, or may have one because some servers do not answer.

@@ -5,9 +5,9 @@ use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use raftlab_node::event::EventKind;
 use raftlab_check::failure::Failure;
 use raftlab_client::client::endpoints;
+use raftlab_node::event::EventKind;
 
 use super::logs::{Kind, Remark};
 use super::systems::{self, System};

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use raftlab_node::role::Role;
 use raftlab_node::api::Standing;
 use raftlab_node::api::StatusDocument;
+use raftlab_node::role::Role;
 
 use super::members::voters_of;
 use crate::cluster::view::View;

@@ -4,10 +4,10 @@
 
 use std::time::Duration;
 
-use raftlab_node::api::Standing;
 use raftlab_check::failure::Failure;
 use raftlab_check::verdict::exit;
 use raftlab_core::NodeId;
+use raftlab_node::api::Standing;
 use raftlab_node::api::StatusDocument;
 
 use crate::cluster::backend::Request;

@@ -1,8 +1,8 @@
 //! The configurations of the cluster.
 
 use crate::run::read::Run;
-use raftlab_node::event::EventKind;
 use raftlab_judge::quorums::Electorate;
+use raftlab_node::event::EventKind;
 
 /// A configuration of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]

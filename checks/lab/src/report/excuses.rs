@@ -24,7 +24,10 @@ pub fn has_faults(run: &Run, at_us: u64) -> bool {
     };
     let flags = run.document.as_ref().map_or(&[][..], |document| &document.node_flags);
     run.faults.iter().any(|line| line.at_us() <= at_us && is_fault(line))
-        || run.events.iter().any(|line| line.at_us <= at_us && matches!(line.event.kind, EventKind::Fault { .. }))
+        || run
+            .events
+            .iter()
+            .any(|line| line.at_us <= at_us && matches!(line.event.kind, EventKind::Fault { .. }))
         || spec::without(flags).is_ok_and(|(weakening, _)| weakening.is_some())
 }
 

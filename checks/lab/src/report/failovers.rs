@@ -113,8 +113,9 @@ impl<'a> Election<'a> {
         });
         // A newer term ends a leadership, even if its candidate does not win.
         // hashicorp/raft steps down first, and adopts that term afterwards.
-        let adopted =
-            resigned.filter(|own| own.event.role_reason() == Some(RoleReason::FollowerHasNewerTerm)).and_then(|_| {
+        let adopted = resigned
+            .filter(|own| own.event.role_reason() == Some(RoleReason::FollowerHasNewerTerm))
+            .and_then(|_| {
                 run.events
                     .iter()
                     .find(|own| own.event.server == leader.server && own.event.term > leader.term)
@@ -130,7 +131,8 @@ impl<'a> Election<'a> {
             run,
             leader,
             ended_us: leader.span.until_us.min(until_us),
-            resigned: resigned.and_then(|own| own.event.role_reason().filter(|reason| *reason != RoleReason::Unknown)),
+            resigned: resigned
+                .and_then(|own| own.event.role_reason().filter(|reason| *reason != RoleReason::Unknown)),
             candidate: candidacy.map_or(&next.server, |own| &own.event.server),
             at_us: candidacy.map_or(until_us, |own| own.at_us),
             is_transfer: candidacy.is_some_and(EventLine::is_transfer),

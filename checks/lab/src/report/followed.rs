@@ -1,8 +1,8 @@
 //! Consequences of each fault: the next leader, the time until a restarted server answers, a new configuration. And the
 //! results of the whole run.
 
-use raftlab_node::event::EventKind;
 use raftlab_check::stream::Kind;
+use raftlab_node::event::EventKind;
 use raftlab_units::format::{duration, grouped, latency, seconds};
 
 use super::Validation;

@@ -9,10 +9,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hasher};
 use std::iter::once;
 
-use raftlab_node::event::EventKind;
 use raftlab_check::stream::{Event, Kind, LogEntry, Mark, Role, ServerState};
 use raftlab_check::verdict::{Verdict, exit};
 use raftlab_judge::journals::{Commit, Events, Figures, ServerFigures};
+use raftlab_node::event::EventKind;
 use raftlab_units::format::grouped;
 
 use super::{Judged, Reason, Validation};
@@ -312,7 +312,10 @@ fn events(run: &Run, logs: &Logs, figures: &Figures) -> Events {
 /// just before a truncation, at it, and at the end. Samples are too far apart to show that.
 fn pins(run: &Run, list: &[Event], server: &String, writes: &[DiskWrite]) -> BTreeMap<usize, usize> {
     let mut pins = BTreeMap::from([(list.len() - 1, writes.len())]);
-    let lines = run.events.iter().filter(|own| own.event.server == *server && matches!(own.event.kind, EventKind::Truncated { .. }));
+    let lines = run
+        .events
+        .iter()
+        .filter(|own| own.event.server == *server && matches!(own.event.kind, EventKind::Truncated { .. }));
     let is_own = |event: &Event| event.kind == Kind::Truncate && event.server.as_ref() == Some(server);
     let (mut log, mut truncations) = (Log::default(), Vec::new());
     for (count, write) in writes.iter().enumerate() {

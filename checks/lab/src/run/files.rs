@@ -171,7 +171,7 @@ pub struct FaultLine {
 }
 
 /// A line of `events.jsonl`: an event reported by a server.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct EventLine {
     /// Time on the monotonic clock, in microseconds.
     pub at_us: u64,

@@ -9,6 +9,7 @@ use std::io::{self, BufRead, BufReader};
 use std::path::Path;
 
 use raftlab_check::failure::Failure;
+use raftlab_node::event::EventKind;
 use serde::de::{DeserializeOwned, IgnoredAny};
 
 use super::clock::seconds;
@@ -315,8 +316,9 @@ impl Run {
                     for line in BufReader::new(file).split(b'\n').map_while(Result::ok) {
                         state.lines += 1;
                         let line = String::from_utf8_lossy(&line);
-                        if line.contains("panicked at") {
-                            self.panics.push(format!("{name}:{}: {}", state.lines, line.trim()));
+                        let event = raftlab_node::event::Event::from_log_line(&line);
+                        if let Some(EventKind::Panicked { message }) = event.map(|event| event.kind) {
+                            self.panics.push(format!("{name}:{}: {message}", state.lines));
                         }
                     }
                 }

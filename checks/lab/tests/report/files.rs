@@ -236,7 +236,8 @@ fn an_election_is_blamed_only_on_a_fault_that_explains_it() {
     let mut removed = led();
     removed.fault(1000, "disk", Some("n1"), "slow-disk n1 2500ms");
     removed.fault(1200, "heal", None, "heal");
-    let removal = serde_json::json!({"kind": "role", "from": "leader", "to": "follower", "reason": "removed"});
+    let removal =
+        serde_json::json!({"kind": "role", "from": "leader", "to": "follower", "reason": "removed"});
     removed.event(1500, "n1", 1, removal);
     removed.elect(2600, "n2", 2, &["n3"]);
     assert_eq!(causes(&removed, "removed"), ["1: its removal is committed (dissertation 4.2.2)"]);

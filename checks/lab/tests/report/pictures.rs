@@ -22,7 +22,12 @@ fn roles(timeline: &Timeline) -> Vec<(Role, u64, u64)> {
 fn late_events_and_samples_do_not_confuse_the_roles() {
     let mut scene = short();
     // An event from before n1 was killed, recorded after.
-    scene.event(2050, "n1", 1, serde_json::json!({"kind": "role", "from": "leader", "to": "follower", "reason": "no-majority"}));
+    scene.event(
+        2050,
+        "n1",
+        1,
+        serde_json::json!({"kind": "role", "from": "leader", "to": "follower", "reason": "no-majority"}),
+    );
     let dir = scene.write("late");
     let sample = |at_ms, server: &str, rest: &str| {
         format!("{{\"at_us\":{},\"server\":\"{server}\",{rest}}}\n", us(at_ms))

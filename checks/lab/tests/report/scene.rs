@@ -67,7 +67,12 @@ impl Scene {
     /// Changes the role of a server.
     pub fn role(&mut self, at_ms: u64, server: &'static str, role: &'static str, term: u64) {
         let from = self.roles.get(server).unwrap_or(&"follower");
-        self.event(at_ms, server, term, json!({"kind": "role", "from": from, "to": role, "reason": "no-leader"}));
+        self.event(
+            at_ms,
+            server,
+            term,
+            json!({"kind": "role", "from": from, "to": role, "reason": "no-leader"}),
+        );
         self.roles.insert(server, role);
     }
 

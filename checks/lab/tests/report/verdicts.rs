@@ -134,7 +134,12 @@ fn two_leaders_in_one_term_are_a_violation() {
 #[test]
 fn a_decreasing_term_is_a_violation() {
     let mut scene = short();
-    scene.event(5600, "n3", 1, serde_json::json!({"kind": "members", "members": {"voters": [1, 2, 3], "learners": []}, "since": 0}));
+    scene.event(
+        5600,
+        "n3",
+        1,
+        serde_json::json!({"kind": "members", "members": {"voters": [1, 2, 3], "learners": []}, "since": 0}),
+    );
     let verdict = report(&scene.write("term-falls"));
     assert_verdict(&verdict, Verdict::Violated, 12, "terms never decrease");
     assert!(verdict.says.contains("n3 went from term 2 to term 1 at 5.60 s"), "{}", verdict.says);
@@ -144,8 +149,18 @@ fn a_decreasing_term_is_a_violation() {
 #[test]
 fn events_of_a_server_keep_their_order() {
     let mut scene = short();
-    scene.event(5600, "n3", 2, serde_json::json!({"kind": "members", "members": {"voters": [1, 2, 3], "learners": []}, "since": 0}));
-    scene.event(5601, "n3", 3, serde_json::json!({"kind": "members", "members": {"voters": [1, 2, 3], "learners": []}, "since": 0}));
+    scene.event(
+        5600,
+        "n3",
+        2,
+        serde_json::json!({"kind": "members", "members": {"voters": [1, 2, 3], "learners": []}, "since": 0}),
+    );
+    scene.event(
+        5601,
+        "n3",
+        3,
+        serde_json::json!({"kind": "members", "members": {"voters": [1, 2, 3], "learners": []}, "since": 0}),
+    );
     scene.events.last_mut().expect("an event")["at_us"] = us(5598).into();
     let verdict = report(&scene.write("inexact-times"));
     assert_eq!(verdict.verdict, Verdict::Verified, "{}", verdict.says);
@@ -283,10 +298,14 @@ fn a_run_without_acknowledged_writes_is_vacuous() {
 #[test]
 fn a_panic_in_a_servers_log_is_an_error() {
     let dir = short().write("panic");
-    append(&dir, "n3.log", "thread 'core' panicked at src/raft.rs:7:\nindex out of bounds\n");
+    append(
+        &dir,
+        "n3.log",
+        r#"ERROR event={"unix_us":1,"server":"n3","term":0,"kind":"panicked","message":"panicked at src/raft.rs:7"}"#,
+    );
     let verdict = report(&dir);
     assert_verdict(&verdict, Verdict::Error, 70, "panics");
-    assert!(verdict.says.contains("n3.log:3: thread 'core' panicked"), "{}", verdict.says);
+    assert!(verdict.says.contains("n3.log:3: panicked at"), "{}", verdict.says);
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use raftlab_core::NodeId;
-use raftlab_node::api::{Standing, MemberRequest, Members};
+use raftlab_node::api::{MemberRequest, Members, Standing};
 
 use super::args::{AddArgs, Common, MemberCommand};
 use super::failure::Failure;
@@ -45,7 +45,12 @@ fn print(members: &Members, output: &Output) -> Result<(), Failure> {
         .members
         .iter()
         .map(|member| {
-            vec![member.server.clone(), member.standing.to_string(), address(member.peer), address(member.http)]
+            vec![
+                member.server.clone(),
+                member.standing.to_string(),
+                address(member.peer),
+                address(member.http),
+            ]
         })
         .collect();
     output.rows(

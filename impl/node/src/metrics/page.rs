@@ -111,7 +111,8 @@ fn leadership(page: &mut Page<'_>, metrics: &Metrics) -> fmt::Result {
     page.gauges(
         "role",
         "1 for the current role of the server, 0 for the others",
-        Role::VARIANTS.iter()
+        Role::VARIANTS
+            .iter()
             .map(|role| (vec![("role", role.to_string())], f64::from(u8::from(status.role == *role)))),
     )?;
     let age = is_leader.then(|| quorum_age_us(metrics)).flatten();

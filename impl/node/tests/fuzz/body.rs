@@ -3,9 +3,7 @@
 
 use std::fmt::Debug;
 
-use raftlab_node::api::{
-    ErrorDocument, KvRequest, KvResponse, MemberRequest, Members, StatusDocument,
-};
+use raftlab_node::api::{ErrorDocument, KvRequest, KvResponse, MemberRequest, Members, StatusDocument};
 use raftlab_node::chaos::ChaosRequest;
 use raftlab_node::peers::Peers;
 use serde::Serialize;

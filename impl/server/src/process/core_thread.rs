@@ -10,16 +10,16 @@ use std::time::{Duration, Instant};
 use raftlab_core::{Message, NodeId, Term, Time, Timer};
 use raftlab_node::chaos::Fault;
 use raftlab_node::clock::Clock;
+use raftlab_node::event::EventKind;
 use raftlab_node::journal::Journal;
 use raftlab_node::kv::Command;
 use raftlab_node::node::{Event, Node, Output, Reply, Request, RequestId};
 use raftlab_node::peers::{Address, Peers};
 use raftlab_node::replica::Batch;
-use raftlab_node::event::EventKind;
 use raftlab_node::role::Role;
 use raftlab_node::status::Status;
 use raftlab_node::wal::WriteError;
-use tracing::{info, trace_span};
+use tracing::trace_span;
 
 use super::disk_thread::{self, Log};
 use super::inbox::{Disconnected, Inbox};

@@ -8,9 +8,9 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use raftlab_core::{NodeId, Term};
 use raftlab_node::amnesia::AmnesiaGuard;
-use raftlab_node::event::{Event, EventKind};
 use raftlab_node::chaos::{FaultCounters, Links};
 use raftlab_node::disk::SharedDiskFault;
+use raftlab_node::event::{Event, EventKind};
 use raftlab_node::status::Status;
 use raftlab_node::syncs::SyncDurations;
 use raftlab_node::traffic::Traffic;

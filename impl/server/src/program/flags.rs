@@ -1,29 +1,22 @@
 //! Command line flags of the program `node`. A flag that means the same as in etcd has etcd's name.
 
-use std::collections::hash_map::RandomState;
-use std::hash::{BuildHasher, Hasher};
+use std::hash::{BuildHasher, RandomState};
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::thread;
-use std::time::Duration;
 
-use clap::{Args, Parser, ValueEnum};
-use raftlab_core::{Config, Features, Lease, NodeId, ReadMode, Span, Voters};
-use raftlab_node::node::Settings;
+use clap::error::ErrorKind;
+use clap::{Arg, ArgMatches, Args, Command, CommandFactory, FromArgMatches, Parser, ValueEnum};
+use raftlab_core::{Config, NodeId, Voters};
 use raftlab_node::peers::{Address, Peers, server_name};
-use raftlab_node::replica::DiskIo;
-use raftlab_node::timers::Timing;
+use raftlab_node::protocol::{FLAGS, MAX_ENTRIES, Protocol};
 use raftlab_node::wire::{Key, Limits};
-use raftlab_units::{duration, micros};
 use tracing_subscriber::filter::Targets;
 
 use super::Failure;
 use crate::http::CONNECTIONS_MAX;
 use crate::http::guard::Access;
 use crate::process::Options;
-
-/// Maximum number of log entries in one message. Large entries reach the size limit of a datagram earlier.
-pub const MAX_ENTRIES: usize = 1024;
 
 /// Maximum number of HTTP threads by default. `--http-threads` can set a higher one.
 const HTTP_THREADS_MAX: usize = 4;
@@ -111,33 +104,8 @@ pub struct Flags {
 }
 
 /// Flags that set how the protocol works. Simulated servers have them, too.
-#[derive(Clone, Debug, Args)]
-pub struct RaftFlags {
-    /// Time between heartbeats of the leader
-    #[arg(long, default_value = "100ms", value_parser = duration, value_name = "TIME")]
-    pub heartbeat_interval: Duration,
-    /// Time without a leader after which a server starts an election; randomized between one and two times this value
-    #[arg(long, default_value = "1s", value_parser = duration, value_name = "TIME")]
-    pub election_timeout: Duration,
-    /// Before an election, ask whether a majority would vote for this server (dissertation 9.6)
-    #[arg(long, default_value_t = true, action = clap::ArgAction::Set, value_name = "BOOL")]
-    pub pre_vote: bool,
-    /// Step down as leader if a majority does not respond (dissertation 6.2)
-    #[arg(long, default_value_t = true, action = clap::ArgAction::Set, value_name = "BOOL")]
-    pub check_quorum: bool,
-    /// Method by which a leader makes reads linearizable (dissertation 6.4)
-    #[arg(long, value_enum, default_value_t, value_name = "MODE")]
-    pub read_mode: Reads,
-    /// Maximum clock drift between servers, as a share of the elapsed time; for --read-mode lease
-    #[arg(long, default_value = "10%", value_parser = percent, value_name = "PERCENT")]
-    pub max_clock_drift: f64,
-    /// Number of log entries that trigger a snapshot and log compaction; 0 for never
-    #[arg(long, default_value_t = 10_000, value_name = "N")]
-    pub snapshot_count: u64,
-    /// Order in which a leader writes entries to its own disk and sends them
-    #[arg(long, value_enum, default_value_t, value_name = "HOW")]
-    pub disk_io: Io,
-}
+#[derive(Clone, Debug, Default)]
+pub struct RaftFlags(pub Protocol);
 
 /// Required flags. The usage line that is generated from them does not fit into 80 columns.
 const USAGE: &str = "node [OPTIONS] --name <NAME> --data-dir <DIR> --listen-peer <ADDRESS>\n            \
@@ -156,18 +124,6 @@ pub enum ClusterState {
     Existing,
 }
 
-/// Method by which a leader makes reads linearizable.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-pub enum Reads {
-    /// Confirm leadership with a round of heartbeats (`ReadIndex`).
-    #[default]
-    Index,
-    /// Hold a leader lease: no messages, but relies on --max-clock-drift.
-    Lease,
-    /// Append an entry to the log for each read.
-    Log,
-}
-
 /// Sync policy for the log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub enum Fsync {
@@ -176,16 +132,6 @@ pub enum Fsync {
     Always,
     /// Never sync: if the machine crashes, acknowledged writes are lost.
     UnsafeNone,
-}
-
-/// Order of disk writes and messages on a leader.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-pub enum Io {
-    /// Send entries to followers while the leader's disk writes them (dissertation 10.2.1).
-    #[default]
-    Parallel,
-    /// Write entries to the leader's disk first, then send them.
-    Inline,
 }
 
 /// Format of log messages.
@@ -199,6 +145,21 @@ pub enum LogFormat {
 }
 
 impl Flags {
+    /// Checks some of the flags of a server, before the required ones are known.
+    ///
+    /// # Errors
+    ///
+    /// Returns one line that says which flag is unknown or invalid.
+    pub fn check(flags: &[String]) -> Result<(), String> {
+        let command = Flags::command().no_binary_name(true).mut_args(|flag| flag.required(false));
+        let raft =
+            command.try_get_matches_from(flags).and_then(|matches| RaftFlags::from_arg_matches(&matches));
+        let raft = raft.map_err(|error| {
+            error.to_string().lines().next().unwrap_or_default().trim_start_matches("error: ").to_string()
+        })?;
+        raft.0.settings(0).map(drop).map_err(|error| error.to_string())
+    }
+
     /// Returns the options of the process.
     ///
     /// # Errors
@@ -207,9 +168,10 @@ impl Flags {
     pub fn options(&self) -> Result<Options, Failure> {
         let usage = |error: &dyn std::fmt::Display| Failure::Usage(error.to_string());
         // Take the seed for election timeouts from the operating system, so that it differs at each start.
-        let settings = self.raft.settings(RandomState::new().build_hasher().finish())?;
+        let settings =
+            self.raft.0.settings(RandomState::new().hash_one(())).map_err(|error| usage(&error))?;
         let limits = Limits::default();
-        let config = self.initial_config()?.with(self.raft.features(settings.timing));
+        let config = self.initial_config()?.with(self.raft.0.features());
         let config = config.with_max_chunk(limits.chunk_bytes_max()).map_err(|error| usage(&error))?;
         let cluster = cluster_id(&self.initial_cluster_token);
         let key_file = self.cluster_key_file.clone().or_else(|| Key::default_file(cluster));
@@ -286,41 +248,29 @@ impl Flags {
     }
 }
 
-impl RaftFlags {
-    /// Returns the settings of a node, with `seed` for its election timeouts.
-    ///
-    /// # Errors
-    ///
-    /// Returns an error if the timeouts contradict each other.
-    pub fn settings(&self, seed: u64) -> Result<Settings, Failure> {
-        let timing = Timing::new(span(self.heartbeat_interval), span(self.election_timeout));
-        let timing = timing.map_err(|error| Failure::Usage(error.to_string()))?;
-        let disk_io = match self.disk_io {
-            Io::Parallel => DiskIo::Parallel,
-            Io::Inline => DiskIo::Inline,
-        };
-        Ok(Settings { timing, seed, disk_io, snapshot_entries: self.snapshot_count })
+impl Args for RaftFlags {
+    fn augment_args(command: Command) -> Command {
+        command.args(FLAGS.map(|(name, value_name, help)| {
+            let check = move |value: &str| Protocol::default().set(name, value).map(|()| value.to_string());
+            Arg::new(name).long(name).value_name(value_name).help(help).value_parser(check)
+        }))
     }
 
-    /// Returns the optional features of the core.
-    pub fn features(&self, timing: Timing) -> Features {
-        let promise = timing.election();
-        let reads = match self.read_mode {
-            Reads::Index => ReadMode::Index,
-            Reads::Log => ReadMode::Log,
-            Reads::Lease => {
-                // `drift` is how far two servers' clocks can move apart during one `promise`.
-                #[expect(
-                    clippy::cast_precision_loss,
-                    clippy::cast_possible_truncation,
-                    clippy::cast_sign_loss,
-                    reason = "a share of a timeout, rounded up"
-                )]
-                let drift = Span((promise.0 as f64 * self.max_clock_drift).ceil() as u64);
-                ReadMode::Lease(Lease { promise, drift })
-            }
-        };
-        Features { pre_vote: self.pre_vote, check_quorum: self.check_quorum, reads, ..Features::default() }
+    fn augment_args_for_update(command: Command) -> Command {
+        RaftFlags::augment_args(command)
+    }
+}
+
+impl FromArgMatches for RaftFlags {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<RaftFlags, clap::Error> {
+        let mut flags = RaftFlags::default();
+        flags.update_from_arg_matches(matches).map(|()| flags)
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        let mut given = FLAGS.iter().filter_map(|(name, ..)| Some((name, matches.get_one::<String>(name)?)));
+        let set = given.try_for_each(|(name, value)| self.0.set(name, value));
+        set.map_err(|message| clap::Error::raw(ErrorKind::InvalidValue, message))
     }
 }
 
@@ -328,21 +278,6 @@ impl RaftFlags {
 pub fn cluster_id(token: &str) -> u128 {
     let hash = *blake3::hash(token.as_bytes()).as_bytes();
     u128::from_le_bytes(std::array::from_fn(|at| hash[at]))
-}
-
-fn span(time: Duration) -> Span {
-    Span(micros(time))
-}
-
-/// Parses `10%` as 0.1.
-fn percent(text: &str) -> Result<f64, String> {
-    let number = text.strip_suffix('%').ok_or("write the drift as a percentage: 10%")?;
-    let number: f64 =
-        number.trim().parse().map_err(|_| "write the drift as a percentage: 10%".to_string())?;
-    if !(0.0..=100.0).contains(&number) {
-        return Err(format!("{number}% is out of range: the drift must be 0% to 100%"));
-    }
-    Ok(number / 100.0)
 }
 
 /// Returns the default number of HTTP threads. More would only compete with the core thread for processors.

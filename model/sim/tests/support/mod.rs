@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use raftlab_node::role::Role;
 use raftlab_core::{Features, NodeId, Span, Time};
 use raftlab_node::replica::DiskIo;
+use raftlab_node::role::Role;
 use raftlab_node::timers::Timing;
 use raftlab_sim::{Durations, HostBugs, JoinMode, NoObserver, Spec, World};
 

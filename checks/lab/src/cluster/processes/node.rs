@@ -9,7 +9,6 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use clap::CommandFactory;
 use raftlab_check::failure::Failure;
 use raftlab_check::verdict::exit;
 use raftlab_client::client::{Client, Options, Reason, Server as Connection};
@@ -29,7 +28,6 @@ use super::{LOOKS_EVERY, Processes, Server, disks, outside};
 use crate::cluster::backend::Backend;
 use crate::cluster::lock::lock;
 use crate::cluster::recording::JOURNALS;
-use crate::cluster::simulated::spec;
 use crate::run::metrics;
 use crate::scenario::{Injection, Proposal};
 
@@ -108,7 +106,7 @@ impl System for Node {
 
     fn check_flags(_: &Processes<Node>, flags: &[String]) -> Result<(), Failure> {
         // Find mistakes before any server stops.
-        spec::parse(Flags::command(), flags).map(drop)
+        Flags::check(flags).map_err(Failure::usage)
     }
 
     async fn status(_: &Processes<Node>, _: NodeId, connection: &mut Connection) -> Option<StatusDocument> {

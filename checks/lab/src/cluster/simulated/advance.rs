@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use raftlab_client::load::Report;
 use raftlab_core::{NodeId, Time};
 use raftlab_node::event::EventKind;
-use raftlab_node::peers::server_name;
+use raftlab_node::load::Report;
 use raftlab_node::metrics;
+use raftlab_node::peers::server_name;
 use raftlab_sim::{ClientId, ClientResponse, FinishedRequest, World};
 use tokio::sync::watch;
 

@@ -1,12 +1,11 @@
 //! Settings of simulated servers from the flags of the program `node`.
 
-use clap::{Args, Command, FromArgMatches};
 use raftlab_check::failure::Failure;
 use raftlab_check::gallery;
 use raftlab_check::nearest::unknown;
 use raftlab_core::Rule;
 use raftlab_model::Weakening;
-use raftlab_server::program::{MAX_ENTRIES, RaftFlags};
+use raftlab_node::protocol::{FLAGS, MAX_ENTRIES, Protocol};
 use raftlab_sim::Spec;
 
 use crate::random::host_bugs::simulated;
@@ -45,31 +44,21 @@ pub fn without(flags: &[String]) -> Result<(Option<Weakening>, Vec<String>), Fai
 ///
 /// If a flag is invalid, or only real servers have it.
 pub fn spec(flags: &[String]) -> Result<Spec, Failure> {
-    parse(RaftFlags::augment_args(Command::new("node")), flags).map_err(|mut failure| {
-        if failure.message.starts_with("unexpected argument") {
-            failure.message +=
-                ": simulated servers do not have it. `lab node --help` lists the flags for `--on udp`";
-        }
-        failure
-    })
-}
-
-/// Parses flags that `command` accepts, and returns the settings of the protocol among them.
-///
-/// # Errors
-///
-/// If a flag is unknown or invalid.
-pub fn parse(command: Command, flags: &[String]) -> Result<Spec, Failure> {
-    let command = command.no_binary_name(true).args_override_self(true).mut_args(|flag| flag.required(false));
-    let flags = command.try_get_matches_from(flags).and_then(|matches| RaftFlags::from_arg_matches(&matches));
-    let flags = flags.map_err(|error| {
-        let text = error.render().to_string();
-        let first = text.lines().next().unwrap_or_default().trim_start_matches("error: ").to_string();
-        Failure::usage(first)
-    })?;
-    let settings = flags.settings(0).map_err(|error| Failure::usage(error.to_string()))?;
+    let (mut protocol, mut words) = (Protocol::default(), flags.iter().map(String::as_str));
+    while let Some(word) = words.next() {
+        let (flag, value) = word.split_once('=').unwrap_or_else(|| (word, words.next().unwrap_or_default()));
+        let Some((name, ..)) = FLAGS.iter().find(|(name, ..)| flag.strip_prefix("--") == Some(name)) else {
+            return Err(Failure::usage(format!(
+                "unexpected argument '{flag}': simulated servers do not have it. `raftlab server --help` lists the \
+                 flags for `--on udp`"
+            )));
+        };
+        let invalid = |error| Failure::usage(format!("invalid value '{value}' for '{flag}': {error}"));
+        protocol.set(name, value).map_err(invalid)?;
+    }
+    let settings = protocol.settings(0).map_err(|error| Failure::usage(error.to_string()))?;
     Ok(Spec {
-        features: flags.features(settings.timing),
+        features: protocol.features(),
         timing: settings.timing,
         disk_io: settings.disk_io,
         snapshot_entries: settings.snapshot_entries,

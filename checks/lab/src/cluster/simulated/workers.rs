@@ -1,9 +1,9 @@
 //! Connects the workers of the load generator to a simulated world.
 
-use raftlab_client::load::{Plan, Worker};
 use raftlab_core::{NodeId, Span};
 use raftlab_judge::history::{Action, Operation, Outcome};
 use raftlab_node::kv::{Bytes, Operation as Done, Response};
+use raftlab_node::load::{Plan, Worker};
 use raftlab_sim::{ClientId, ClientRequest, ClientResponse, FinishedRequest, World};
 
 /// Timeout of a request from a client that uses only one server.

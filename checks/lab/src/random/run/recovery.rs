@@ -3,10 +3,10 @@
 
 use std::fmt;
 
-use raftlab_node::role::Role;
 use raftlab_core::{Index, NodeId, Span, Term};
 use raftlab_node::chaos::DiskFault;
 use raftlab_node::kv::Operation;
+use raftlab_node::role::Role;
 use raftlab_sim::{ClientId, ClientRequest, ClientResponse};
 
 use super::{LOOKS_EVERY_US, RECOVERS_WITHIN_US, Recovery, Run};

@@ -3,8 +3,8 @@
 use std::fmt;
 use std::path::Path;
 
-use raftlab_node::event::EventKind;
 use raftlab_judge::history::{History, Operation, Outcome};
+use raftlab_node::event::EventKind;
 use raftlab_units::format::{float, grouped};
 
 use crate::report::document::Document;

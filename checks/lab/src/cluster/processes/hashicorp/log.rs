@@ -27,7 +27,14 @@ pub struct LogReader {
 impl LogReader {
     /// Creates the reader of a server's log.
     pub fn new(server: NodeId) -> LogReader {
-        LogReader { server, term: 0, role: Role::Follower, reason: None, is_starting: true, is_electing: false }
+        LogReader {
+            server,
+            term: 0,
+            role: Role::Follower,
+            reason: None,
+            is_starting: true,
+            is_electing: false,
+        }
     }
 
     /// Returns the event that a line describes, if it does.
@@ -83,7 +90,9 @@ impl LogReader {
                 self.reason = Some(RoleReason::Votes);
                 return self.change(Role::Leader);
             }
-            "entering follower state" if std::mem::take(&mut self.is_electing) && self.role == Role::Follower => {
+            "entering follower state"
+                if std::mem::take(&mut self.is_electing) && self.role == Role::Follower =>
+            {
                 self.reason = None;
             }
             "entering follower state" => return self.change(Role::Follower),
@@ -96,8 +105,12 @@ impl LogReader {
                 let members = Membership::of(Voters::new(names(voters))).with_learners(names(learners));
                 return Some(EventKind::Members { members, since: None });
             }
-            "clearing log suffix" => return Some(EventKind::Truncated { count: None, from: line["from"].as_u64() }),
-            "snapshot complete up to" => return Some(EventKind::Snapshot { through: line["index"].as_u64()? }),
+            "clearing log suffix" => {
+                return Some(EventKind::Truncated { count: None, from: line["from"].as_u64() });
+            }
+            "snapshot complete up to" => {
+                return Some(EventKind::Snapshot { through: line["index"].as_u64()? });
+            }
             "Installed remote snapshot" => return Some(EventKind::Restored { through: None }),
             _ => {}
         }

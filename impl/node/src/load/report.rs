@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use hdrhistogram::Histogram;
-use raftlab_node::operation::{Action, Operation};
 use raftlab_units::format::float;
+
+use crate::operation::{Action, Operation};
 
 /// Number of significant digits of a latency.
 const DIGITS: u8 = 3;

@@ -1,14 +1,24 @@
-//! One client of a load: what it sends, and when.
+//! The clients of a load: what each one sends, and when.
+//!
+//! A [`Worker`] has no clock and no socket. `raftlab-client` connects workers to real servers, and the simulator passes
+//! their requests to simulated ones, in virtual time.
+
+mod report;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use raftlab_node::operation::{Action, Operation, Outcome};
 use raftlab_units::format::float;
 use raftlab_units::micros;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
+
+pub use self::report::{Latencies, Report};
+use crate::operation::{Action, Operation, Outcome};
+
+/// Time that requests in progress may still take after a load was stopped.
+pub const STOP_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Percentage of writes that are a compare-and-swap, in [`Mix::All`].
 const CAS_PERCENT: u64 = 25;

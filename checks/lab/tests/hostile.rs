@@ -56,6 +56,12 @@ fn only_the_command_line_names_a_program_or_a_path() {
 }
 
 #[test]
+fn a_mistyped_scenario_gets_a_suggestion() {
+    let failure = raftlab_lab::scenario::library::find("dmeo").unwrap_err();
+    assert!(failure.message.contains("did you mean `demo`"));
+}
+
+#[test]
 fn a_run_directory_names_no_program_and_no_file_outside() {
     let home = home("directory");
     run(&home, "up 1\nput x 1\nwait 1s", &["--dir", "run"]);

@@ -7,14 +7,12 @@ mod control;
 mod diagnose;
 mod diagnosed;
 mod findings;
-mod fuzz;
 mod hostile;
 mod journals;
 mod random;
 mod reads_measured;
 mod report;
 mod run;
-mod scenario;
 mod serve;
 #[path = "../../../model/raft/tests/share.rs"]
 mod share;

@@ -382,7 +382,7 @@ fn missing_and_unexpected_violations_fail_a_run() {
         assert_eq!(exit, Some(20), "{text}");
         assert!(text.contains(&format!("expected a violation of {violation}, but found none")), "{text}");
     }
-    let bypassed = include_str!("../../scenarios/bypassed.scenario");
+    let bypassed = include_str!("../../scenario/scenarios/bypassed.scenario");
     for (undeclared, exit) in [("violates safety", 12), ("violates linearizability", 23)] {
         let file = std::env::temp_dir().join(format!("unsaid-{exit}-{}.scenario", std::process::id()));
         std::fs::write(&file, bypassed.replace(&format!("{undeclared}\n"), "")).unwrap();

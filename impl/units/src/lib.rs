@@ -2,6 +2,7 @@
 //! They also share the defences against [`untrusted`] input.
 
 pub mod format;
+pub mod suggest;
 pub mod untrusted;
 
 use std::time::Duration;

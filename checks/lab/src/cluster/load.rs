@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use raftlab_check::failure::Failure;
-use raftlab_node::load::{Mix, Plan};
+use raftlab_node::load::Plan;
 use raftlab_node::syncs::percentile;
 use raftlab_units::format::duration;
 use tokio::sync::mpsc::UnboundedSender;
@@ -25,8 +25,7 @@ use crate::run::files::Second;
 use crate::scenario::Load;
 use raftlab_judge::history::{Action, Operation, Outcome};
 
-/// Start of the keys that a load uses.
-pub const KEY_PREFIX: &str = "load/";
+pub use crate::scenario::KEY_PREFIX;
 
 /// Time that a client keeps trying one request.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
@@ -226,15 +225,6 @@ impl Workload {
             self.end_request(number, now_us, outcome, Some("the run ended before the response".into()));
         }
         self.history.finish()
-    }
-}
-
-impl Load {
-    /// Returns the plan for the load generator. The clients are numbered from `first`.
-    pub fn plan(&self, first: u64, seed: u64) -> Plan {
-        let Load { clients, reads, keys, rate, .. } = *self;
-        let clients = first..first + u64::from(clients);
-        Plan { clients, keys: keys.into(), key_prefix: KEY_PREFIX, reads, mix: Mix::All, rate, seed }
     }
 }
 

@@ -223,7 +223,7 @@ pub fn play_and<T>(
 }
 
 fn settings(scenario: &Scenario, purpose: Purpose, has_load: bool) -> Result<Settings, Failure> {
-    let (initial_voters, flags) = scenario.founding()?;
+    let (initial_voters, flags) = scenario.founding();
     Ok(Settings {
         command: "lab run session.scenario".to_string(),
         seed: 1,

@@ -2,11 +2,11 @@
 
 use std::fmt::Write as _;
 
-use raftlab_check::console::fit;
+use raftlab_check::console::{fit, wrap_words};
 use raftlab_check::failure::Failure;
 use raftlab_check::nearest::nearest;
 
-use crate::scenario::{Group, VERBS, Verb, library};
+use crate::scenario::{Syntax, library, syntax};
 
 /// Headings of the help text with their commands, the most used first.
 const GROUPS: [(&str, &[&str]); 4] = [
@@ -66,13 +66,28 @@ pub fn grouped(program: clap::Command) -> clap::Command {
     ))
 }
 
-/// Returns the help text for the lines of a scenario.
+/// Returns the help text of the language, with a line for each form.
 pub fn lines() -> String {
-    let [faults, members, others] = [Group::Fault, Group::Member, Group::Scenario].map(Verb::help);
-    format!(
-        "SERVER is n1, leader or follower. In a shell, write `/` for `|`.\n\n\
-         Faults:\n{faults}\nMembership:\n{members}\nClients and scripts:\n{others}"
-    )
+    const WIDTH: usize = 36;
+    let line = |(usage, about): Syntax| {
+        let break_line = if usage.len() > WIDTH { format!("\n  {:WIDTH$}", "") } else { String::new() };
+        format!("  {usage:WIDTH$}{break_line}  {}\n", wrap_words(about, WIDTH + 4))
+    };
+    let section = |(heading, forms): (&str, Vec<Syntax>)| {
+        format!("\n{heading}:\n{}", forms.into_iter().map(line).collect::<String>())
+    };
+    "SERVER is n1, `leader`, or `follower`: the first running server that is not the leader.\n".to_string()
+        + &syntax().map(section).concat()
+}
+
+/// Returns the forms of commands and faults, each with its first word.
+fn forms() -> Vec<(&'static str, Syntax)> {
+    let [(_, commands), (_, faults), _] = syntax();
+    commands
+        .into_iter()
+        .chain(faults)
+        .map(|form| (form.0.split(' ').next().unwrap_or_default(), form))
+        .collect()
 }
 
 /// Returns the help text that a scenario line asks for with `--help`, or `None` if the line is to be carried out.
@@ -82,7 +97,7 @@ pub fn lines() -> String {
 /// If the line starts with an unknown word. The message suggests a command.
 pub fn of_line(line: &[String], program: &clap::Command) -> Result<Option<String>, Failure> {
     let first = line.iter().flat_map(|words| words.split_whitespace()).next().unwrap_or_default();
-    let Some(Verb { usage, about, .. }) = Verb::named(first) else {
+    let Some((_, (usage, about))) = forms().into_iter().find(|(verb, _)| *verb == first) else {
         return Err(Failure::usage(format!("`{first}` is not a command{}", suggestion(first, program))));
     };
     let is_asked = line.iter().any(|word| word == "--help" || word == "-h");
@@ -98,6 +113,6 @@ fn suggestion(word: &str, program: &clap::Command) -> String {
         return format!("; try `raftlab run {word}`");
     }
     let commands = program.get_subcommands().map(clap::Command::get_name);
-    let similar = nearest(word, commands.chain(VERBS.iter().map(|verb| verb.name)));
+    let similar = nearest(word, commands.chain(forms().iter().map(|(verb, _)| *verb)));
     similar.first().map_or(String::new(), |name| format!("; did you mean `raftlab {name}`?"))
 }

@@ -57,7 +57,7 @@ impl Start {
     ///
     /// If the scenario does not start with `up`.
     pub fn scenario(on: On, command: String, scenario: Scenario) -> Result<Start, Failure> {
-        let (initial_voters, flags) = scenario.founding()?;
+        let (initial_voters, flags) = scenario.founding();
         let name = scenario.name.clone();
         Ok(Start { on, command, name, initial_voters, flags, scenario: Some(scenario), is_repeated: false })
     }

@@ -1,10 +1,8 @@
 //! Every line of the scenario language runs on real processes, and so do the README's commands for a live cluster.
 
-use std::collections::HashSet;
-use std::mem::discriminant;
 use std::process::Command as Process;
 
-use raftlab_lab::scenario::{CONDITIONS, Command, Expected, ExpectedOutcome, Scenario, VERBS, library};
+use raftlab_lab::scenario::{Scenario, library, syntax};
 use raftlab_lab::verbs::cli::On;
 use serde_json::Value;
 
@@ -24,20 +22,19 @@ fn every_verb_and_condition_is_in_a_scenario_for_real_processes() {
     let steps: Vec<_> =
         texts.map(parse).filter(runs_on_processes).flat_map(|scenario| scenario.steps).collect();
     let lines: Vec<_> = steps.iter().map(|step| step.command.to_string()).collect();
-    for verb in VERBS {
-        let is_used = lines.iter().any(|line| line.split(' ').next() == Some(verb.name));
-        assert!(is_used, "add a line with `{}` to every-line.scenario", verb.name);
+    let [(_, commands), (_, faults), (_, conditions)] = syntax();
+    for (usage, _) in commands.into_iter().chain(faults) {
+        let is_used = lines.iter().any(|line| line.split(' ').next() == usage.split(' ').next());
+        assert!(is_used, "add a line with `{usage}` to every-line.scenario");
     }
-    let conditions = steps.iter().filter_map(|step| {
-        let Command::Expect(expect) = &step.command else { return None };
-        let is_read = matches!(expect.what, Expected::Outcome { outcome: ExpectedOutcome::Read(_), .. });
-        Some((discriminant(&expect.what), is_read))
-    });
-    assert_eq!(
-        conditions.collect::<HashSet<_>>().len(),
-        CONDITIONS.len(),
-        "add the new one to every-line.scenario"
-    );
+    for (usage, _) in conditions {
+        let is_value = |word: &str| word.contains(|c: char| c.is_ascii_digit() || c.is_ascii_uppercase());
+        let required = || usage.split(' ').take_while(|word| !word.starts_with('['));
+        let is_used = lines.iter().filter_map(|line| line.strip_prefix("expect ")).any(|line| {
+            required().zip(line.split(' ')).all(|(pattern, word)| is_value(pattern) || pattern == word)
+        });
+        assert!(is_used, "add a line with `expect {usage}` to every-line.scenario");
+    }
 }
 
 #[test]

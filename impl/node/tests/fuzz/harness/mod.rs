@@ -7,7 +7,7 @@
 //! | `log` | `raftlab-node` | files on disk | recovery |
 //! | `trace` | `raftlab-check` | text | parser and replay of counterexamples |
 //! | `history` | `raftlab-judge` | text | client histories, and the linearizability check |
-//! | `scenario` | `raftlab-lab` | text | parser of scenarios |
+//! | `scenario` | `raftlab-scenario` | text | parser of scenarios |
 //! | `journal` | `raftlab-judge` | files on disk | recorded inputs of servers, and their replay |
 //! | `body` | `raftlab-node` | text | HTTP bodies, and the flag that lists the servers |
 //! | `store` | `raftlab-node` | bytes from the log | commands and snapshots of the key-value store |

@@ -1,8 +1,8 @@
 //! Faults, and the injections that they consist of.
 
 use raftlab_core::NodeId;
-use raftlab_lab::scenario::{Fault, Injection, Target};
 use raftlab_node::chaos::LinkFault;
+use raftlab_scenario::{Fault, Injection, Target};
 
 #[test]
 fn isolating_a_server_cuts_all_its_links_in_both_directions() {

@@ -2,8 +2,6 @@
 
 use std::fmt;
 
-use raftlab_check::failure::Failure;
-
 /// A mistake in a line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mistake {
@@ -43,11 +41,5 @@ impl fmt::Display for ScenarioError {
             write!(f, "{end}{}:{line}:{column}: {message}", self.file)?;
         }
         Ok(())
-    }
-}
-
-impl From<ScenarioError> for Failure {
-    fn from(error: ScenarioError) -> Failure {
-        Failure::data(error.to_string())
     }
 }

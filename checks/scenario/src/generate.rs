@@ -1,4 +1,4 @@
-//! The random generator of faults, for `lab random`.
+//! The random generator of faults, for `raftlab random`.
 //!
 //! A seed always gives the same faults at the same times. Results are published by seed, so the order of the calls to
 //! the random number generator must not change.

@@ -2,11 +2,11 @@
 
 use std::sync::OnceLock;
 
-use raftlab_lab::scenario::{Command, Scenario, VERBS};
+use raftlab_scenario::{Command, Scenario, syntax};
 
 use super::harness::{Reached, Source};
 
-const DEMO: &str = include_str!("../../../scenarios/demo.scenario");
+const DEMO: &str = include_str!("../../scenarios/demo.scenario");
 
 /// Replacements for words of valid lines.
 const WORDS: &[&str] = &[
@@ -100,5 +100,6 @@ fn shuffled(source: &mut Source) -> String {
 
 fn lines() -> &'static [&'static str] {
     static LINES: OnceLock<Vec<&'static str>> = OnceLock::new();
-    LINES.get_or_init(|| DEMO.lines().skip(4).chain(VERBS.iter().map(|verb| verb.usage)).collect())
+    let usages = || syntax().into_iter().take(2).flat_map(|(_, forms)| forms).map(|(usage, _)| usage);
+    LINES.get_or_init(|| DEMO.lines().skip(4).chain(usages()).collect())
 }

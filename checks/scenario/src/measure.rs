@@ -5,13 +5,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::error::Mistake;
-use super::options::{each, reads};
-use super::words::Words;
-use super::write::Time;
-
-/// Maximum number of clients.
-const CLIENTS_MAX: u32 = 1000;
+use crate::command::reads;
+use crate::words::{Parsed, Time, Words};
 
 /// A measurement window. Windows with the same name, ratio and number of clients are samples of one row.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,16 +24,16 @@ pub struct Measure {
 }
 
 /// Parses what follows `measure`. The ratio and the duration are required.
-pub fn measure(words: &mut Words<'_>) -> Result<Measure, Mistake> {
+pub fn measure(words: &mut Words<'_>) -> Parsed<Measure> {
     let name = words.word("a name for the measurement")?.trim_end_matches(':').to_string();
     let (mut ratio, mut lasts) = (None, None);
     let (mut clients, mut keys) = (16, 64);
-    each(words, &["reads", "clients", "keys", "for"], |option, words| {
+    words.options(&["reads", "clients", "keys", "for"], |option, words| {
         let word = words.peek();
         match option {
             "reads" => ratio = Some(reads(words)?),
-            "clients" => clients = words.number_u32("a number of clients", 1, CLIENTS_MAX)?,
-            "keys" => keys = words.number_u32("a number of keys", 1, 10_000)?,
+            "clients" => clients = words.number("a number of clients", 1..=1000)?,
+            "keys" => keys = words.number("a number of keys", 1..=10_000)?,
             _ => lasts = Some(words.time()?),
         }
         let is_nothing = ratio.is_some_and(|(reads, _)| reads == 0) || lasts == Some(Duration::ZERO);
@@ -47,13 +42,8 @@ pub fn measure(words: &mut Words<'_>) -> Result<Measure, Mistake> {
             _ => Ok(()),
         }
     })?;
-    // A missing option is reported at the end of the line.
-    let missing = |words: &mut Words<'_>, what: &str| match words.next(what) {
-        Ok(word) => words.wrong(word, what),
-        Err(mistake) => mistake,
-    };
-    let ratio = ratio.ok_or_else(|| missing(words, "`reads` and a read:write ratio, such as 10:1,"))?;
-    let lasts = lasts.ok_or_else(|| missing(words, "`for` and a time"))?;
+    let ratio = ratio.ok_or_else(|| words.missing("`reads` and a read:write ratio (such as 10:1)"))?;
+    let lasts = lasts.ok_or_else(|| words.missing("`for` and a time"))?;
     Ok(Measure { name, reads: ratio, clients, keys, lasts })
 }
 

@@ -3,17 +3,15 @@
 
 use std::collections::BTreeSet;
 
-use clap::Args;
-use raftlab_check::nearest::{nearest, unknown};
 use raftlab_core::NodeId;
-use raftlab_server::program::RaftFlags;
+use raftlab_node::protocol::FLAGS;
+use raftlab_units::suggest::{similar, unknown};
 
-use super::error::Mistake;
-use super::{Command, Expected, Fault, Member, Proposal, Step, Target};
+use crate::{Command, Fault, Member, Mistake, Proposal, Step, Target};
 
-/// Flags that a scenario may set besides [`RaftFlags`]: those of the simulator, `node`, etcd and hashicorp/raft that
-/// name no program, path or address. A list of forbidden flags would miss the next one that etcd adds.
-const HARMLESS: [&str; 11] = [
+/// Flags that a scenario may set besides those of the protocol: those of the simulator, raftlab's server, etcd and
+/// hashicorp/raft that name no program, path or address. A list of forbidden flags would miss the next one that etcd adds.
+const HARMLESS: &[&str] = &[
     "without",
     "fsync",
     "log-level",
@@ -32,9 +30,8 @@ pub fn harmless(steps: &[Step]) -> impl Iterator<Item = (usize, Mistake)> + '_ {
     steps.iter().filter_map(|step| {
         let message = match &step.command {
             Command::Up { flags, .. } | Command::Restart { flags } => harmless_flags(flags).err()?,
-            Command::Fault(Fault::MoveLog { to: Some(_), .. })
-            | Command::Try(Fault::MoveLog { to: Some(_), .. }) => {
-                "a scenario cannot name a directory: leave it out, or use `lab chaos move-log`".to_string()
+            other if matches!(other.fault(), Some(Fault::MoveLog { to: Some(_), .. })) => {
+                "a scenario cannot name a directory: leave it out, or use `raftlab move-log`".to_string()
             }
             _ => return None,
         };
@@ -44,20 +41,19 @@ pub fn harmless(steps: &[Step]) -> impl Iterator<Item = (usize, Mistake)> + '_ {
 
 /// Checks that the words are harmless flags, each with one value. Other systems would take a stray word for a flag.
 fn harmless_flags(words: &[String]) -> Result<(), String> {
-    let of_raft = RaftFlags::augment_args(clap::Command::new("node"));
-    let known: Vec<_> = of_raft.get_arguments().filter_map(clap::Arg::get_long).chain(HARMLESS).collect();
+    let known: Vec<_> = FLAGS.iter().map(|(name, ..)| *name).chain(HARMLESS.iter().copied()).collect();
     let mut words = words.iter().map(String::as_str);
     while let Some(word) = words.next() {
         let (flag, value) = word.split_once('=').unwrap_or_else(|| (word, words.next().unwrap_or_default()));
         if !flag.strip_prefix("--").is_some_and(|name| known.contains(&name)) {
-            let advice = nearest(flag.trim_start_matches('-'), known).first().map_or_else(
+            let advice = similar(flag.trim_start_matches('-'), known).first().map_or_else(
                 || "give it on the command line, after `--`".to_string(),
                 |name| format!("did you mean `--{name}`?"),
             );
             return Err(format!("`{flag}` is not a flag that a scenario may set; {advice}"));
         }
         if value.is_empty() || value.starts_with('-') {
-            return Err(format!("`{flag}` needs a value: see `lab node --help`"));
+            return Err(format!("`{flag}` needs a value: see `raftlab server --help`"));
         }
     }
     Ok(())
@@ -65,19 +61,18 @@ fn harmless_flags(words: &[String]) -> Result<(), String> {
 
 /// Returns a mistake for each command in a wrong place: `up` comes first and only once, and nothing follows `down`.
 pub fn order(steps: &[Step]) -> impl Iterator<Item = (usize, Mistake)> + '_ {
-    let mistake = |step: &Step, message: &str| (step.line, Mistake::new(1, message));
-    let is_up = |step: &Step| matches!(step.command, Command::Up { .. });
     let empty = steps.is_empty().then(|| (1, Mistake::new(1, "there are no commands: begin with `up 3`")));
-    let first = steps.first().filter(|step| !is_up(step));
-    let first = first
-        .map(|step| mistake(step, "there is no cluster yet: a scenario begins with `up`, such as `up 3`"));
-    let again = steps.iter().skip(1).filter(move |step| is_up(step));
-    let again =
-        again.map(move |step| mistake(step, "the cluster is already up: use `up` once, at the start"));
-    let down = steps.iter().position(|step| step.command == Command::Down);
-    let after = down.and_then(|down| steps.get(down + 1));
-    let after = after.map(|step| mistake(step, "nothing can follow `down`, which ends the cluster"));
-    empty.into_iter().chain(first).chain(again).chain(after)
+    empty.into_iter().chain(steps.iter().enumerate().filter_map(|(at, step)| {
+        let message = match (at, matches!(step.command, Command::Up { .. })) {
+            (0, false) => "there is no cluster yet: a scenario begins with `up`, such as `up 3`",
+            (1.., true) => "the cluster is already up: use `up` once, at the start",
+            (1.., _) if steps[at - 1].command == Command::Down => {
+                "nothing can follow `down`, which ends the cluster"
+            }
+            _ => return None,
+        };
+        Some((step.line, Mistake::new(1, message)))
+    }))
 }
 
 /// Returns a mistake for each command that names a server which does not exist at that time, or adds one whose name was
@@ -144,13 +139,7 @@ fn named(command: &Command) -> Vec<NodeId> {
             server.server().into_iter().collect()
         }
         Command::Operate(operate) => operate.to.and_then(Target::server).into_iter().collect(),
-        Command::Expect(expect) => match expect.what {
-            Expected::Leader(server) | Expected::Value { at: server, .. } => server.into_iter().collect(),
-            Expected::Down(server) | Expected::Truncated(server) | Expected::Installed(server) => {
-                vec![server]
-            }
-            _ => Vec::new(),
-        },
+        Command::Expect(expect) => expect.what.server().into_iter().collect(),
         _ => Vec::new(),
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use raftlab_lab::scenario::{Command, Fault, Load, Scenario, soak};
+use raftlab_scenario::{Command, Fault, Load, Scenario, soak};
 
 #[test]
 fn faults_last_for_some_time_before_they_are_healed() {

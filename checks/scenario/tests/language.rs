@@ -1,10 +1,6 @@
 //! Parsing of scenarios, and its error messages.
 
-mod fault;
-mod library;
-mod soak;
-
-use raftlab_lab::scenario::{Command, Scenario, VERBS};
+use raftlab_scenario::{Command, Scenario, syntax};
 
 /// Returns the error message for an invalid scenario.
 fn parse_error(text: &str) -> String {
@@ -109,11 +105,11 @@ fn printed_commands_can_be_parsed() {
 }
 
 #[test]
-fn every_verb_is_parsed_as_itself() {
-    for verb in VERBS {
-        let mut lines = CANONICAL.iter().filter(|line| line.split(' ').next() == Some(verb.name)).peekable();
-        assert!(lines.peek().is_some(), "no line with {}", verb.name);
-        lines.for_each(|line| assert!(parse(line).to_string().starts_with(verb.name), "{line}"));
+fn every_verb_has_a_line_that_is_printed_and_parsed() {
+    let [(_, commands), (_, faults), _] = syntax();
+    for (usage, _) in commands.into_iter().chain(faults) {
+        let verb = usage.split(' ').next();
+        assert!(CANONICAL.iter().any(|line| line.split(' ').next() == verb), "no line for `{usage}`");
     }
 }
 
@@ -137,12 +133,6 @@ fn spaces_flags_and_comments_are_flexible() {
         ("measure log for 1s reads 1:1", "measure log: reads 1:1 clients 16 keys 64 for 1s"),
         ("wait 2m", "wait 120s"),
         ("jump n1 5s", "jump n1 +5s"),
-        // Older names of conditions.
-        ("expect all agree within 5s", "expect all caught up within 5s"),
-        ("expect progress within 3s", "expect a request succeeds within 3s"),
-        ("expect 2 leaders within 6s", "expect 1 leader change within 6s"),
-        ("expect two at once within 6s", "expect two leaders at once within 6s"),
-        ("expect steady within 3s", "expect same leader for 3s"),
     ];
     for (written, canonical) in same {
         assert_eq!(parse(written).to_string(), canonical, "{written}");
@@ -164,58 +154,58 @@ const MISTAKES: &[(&str, &str)] = &[
     ("kil leader", "2:1: `kil` is not a command; did you mean `kill`?"),
     ("  wiat 3s", "2:3: `wiat` is not a command; did you mean `wait`?"),
     ("xyzzy", "2:1: `xyzzy` is not a command: there are up, load,"),
-    ("kill", "2:5: the line needs a server: n1, leader or follower, here: `kill SERVER`"),
+    ("kill", "2:5: the line needs a server (n1, leader or follower) here: `kill SERVER`"),
     ("kill leadr", "2:6: `leadr` is not a server; did you mean `leader`?"),
     ("kill 1", "2:6: `1` is not a server name: use n1, n2, and so on; `leader` and `follower` stand for"),
     ("kill n7", "2:1: `n7` is not a server of this cluster; did you mean `n1`, `n2`, `n3`?"),
-    ("kill n1 n2", "2:9: `n2` is an unexpected argument: `kill SERVER`"),
+    ("kill n1 n2", "2:9: `n2` is not expected here: `kill SERVER`"),
     ("try wait 3s", "2:5: `wait` is not a fault"),
     ("try", "2:4: the line needs a fault here"),
     ("propose kill n1", "2:9: `kill` is not a change to propose"),
     ("propose add n3", "2:1: n3 is or was in this cluster, and a name is never used again: take n4"),
     ("start leader", "2:7: `leader` is not a server name"),
-    ("wait 3", "2:6: `3` is not a length of time such as 500ms, 1.5s or 2m, up to 24h: `wait 3s`"),
+    ("wait 3", "2:6: `3` is not a length of time (500ms, 1.5s or 2m, up to 24h): `wait 3s`"),
     ("wait 3d", "2:6: `3d` is not a length of time"),
     ("wait -3s", "2:6: `-3s` is not a length of time"),
-    ("wait 90h", "2:6: `90h` is not a length of time such as 500ms, 1.5s or 2m, up to 24h"),
-    ("wait", "2:5: the line needs a length of time, such as 500ms, here: `wait 3s`"),
+    ("wait 90h", "2:6: `90h` is not a length of time (500ms, 1.5s or 2m, up to 24h)"),
+    ("wait", "2:5: the line needs a length of time (500ms, 1.5s or 2m, up to 24h) here: `wait 3s`"),
     ("pause n1 # long", "2:9: the line needs a length of time"),
-    ("partition n1 n2", "2:16: the line needs `|` and the other side here: `partition n1 | n2,n3"),
+    ("partition n1 n2", "2:16: the line needs `|` here: `partition n1 | n2,n3"),
     ("partition | n2", "2:15: no server is named"),
     ("partition n1 | n1,n2", "2:14: n1 is on both sides"),
     ("partition n1,x2 | n3", "2:14: `x2` is not a server name"),
     ("partition n1 | n2 one-wya", "2:19: `one-wya` is not a server name"),
     ("link n1 n2", "2:11: the line needs a fault of the link here: `link n1 n2"),
     ("link n1 n2 drop 0%", "2:12: this link would have no fault"),
-    ("link n1 n2 drop 110%", "2:17: `110%` is not a share of all datagrams such as 10% or 0.1"),
+    ("link n1 n2 drop 110%", "2:17: `110%` is not a share of all datagrams (such as 10% or 0.1)"),
     ("link n1 n2 dorp 10%", "2:12: `dorp` is not a valid option of this verb; did you mean `drop`?"),
     ("link n1 n2 drop 10% drop 20%", "2:21: `drop` is given twice"),
-    ("skew n1 110", "2:9: `110` is not a clock's speed from 0% to 10000% of real time, such as 110%"),
-    ("jump n1 soon", "2:9: `soon` is not a time such as +5s or -500ms, up to 24h: `jump SERVER +5s`"),
+    ("skew n1 110", "2:9: `110` is not a speed from 0% to 10000%: `skew SERVER 110%`"),
+    ("jump n1 soon", "2:9: `soon` is not a time (such as +5s or -500ms, up to 24h): `jump SERVER +5s`"),
     ("load 0 clients", "2:6: `0` is not a number of clients from 1 to 1000"),
     ("load 8 for 3s", "2:8: `for` is not `clients`"),
-    ("load 8 clients reads 1", "2:22: `1` is not a read:write ratio such as 1:1 or 9:1"),
+    ("load 8 clients reads 1", "2:22: `1` is not a read:write ratio (such as 1:1 or 9:1)"),
     ("load 8 clients reads 0:0", "2:22: `0:0` is not a read:write ratio"),
     ("load 8 clients keyz 3", "2:16: `keyz` is not a valid option of this verb; did you mean `keys`?"),
     ("measure", "2:8: the line needs a name for the measurement here: `measure NAME: reads 10:1"),
-    ("measure log for 1s", "2:19: the line needs `reads` and a read:write ratio, such as 10:1, here"),
+    ("measure log for 1s", "2:19: the line needs `reads` and a read:write ratio (such as 10:1) here"),
     ("measure log reads 1:1", "2:22: the line needs `for` and a time here: `measure NAME:"),
     ("measure log reads 0:1 for 1s", "2:19: `0:1` is not enough to measure any reads: `measure NAME:"),
     ("measure log reads 1:1 for 0s", "2:27: `0s` is not enough to measure any reads"),
     ("measure log reads 1:1 clients 0 for 1s", "2:31: `0` is not a number of clients from 1 to 1000"),
     ("measure log rate 3", "2:13: `rate` is not a valid option of this verb; did you mean `reads`"),
-    ("restart", "2:8: the line needs `all` here: `restart all [NODE FLAGS…]`"),
+    ("restart", "2:8: the line needs `all` here: `restart all [SERVER FLAGS…]`"),
     ("restart n1", "2:9: `n1` is not `all`: `restart all"),
     (
         "restart all read-mode log",
-        "2:13: `read-mode` is not a flag of `node` such as --read-mode: `restart all",
+        "2:13: `read-mode` is not a server's flag (such as --read-mode): `restart all",
     ),
     ("add leader", "2:5: `leader` is not a server name"),
     ("add n3", "2:1: n3 is or was in this cluster, and a name is never used again: take n4"),
     ("grow 12", "2:6: `12` is not a number of voters from 1 to 9: `grow 5`"),
     ("expect leder within 4s", "2:8: `leder` is not a condition; did you mean `leader`"),
-    ("expect leader", "2:14: the line needs `within` and a time here: `expect CONDITION"),
-    ("expect leader n1 in 4s", "2:18: `in` is not `within`, before a time"),
+    ("expect leader", "2:14: the line needs `within` here: `expect CONDITION"),
+    ("expect leader n1 in 4s", "2:18: `in` is not `within`"),
     ("expect leader n9 within 4s", "2:1: `n9` is not a server of this cluster"),
     ("expect all within 4s", "2:8: `all` is not a condition; did you mean `all caught up`"),
     ("expect 12 voters within 4s", "2:8: `12` is not a number of voters from 1 to 9"),

@@ -1,0 +1,323 @@
+//! Commands: the lines of a scenario. Faults and expectations have their own modules.
+
+use std::fmt;
+use std::time::Duration;
+
+use raftlab_core::NodeId;
+use raftlab_node::load::{Mix, Plan};
+use serde::{Deserialize, Serialize};
+
+use crate::fault::FAULTS;
+use crate::words::{Form, Parsed, Time, Words, option};
+use crate::{Expect, Fault, Measure, Mistake, SERVERS_MAX, Target, measure};
+
+/// Start of the keys that a load uses.
+pub const KEY_PREFIX: &str = "load/";
+
+/// A command.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Command {
+    /// Creates a cluster and starts its servers.
+    Up {
+        /// Number of servers: n1, n2, and so on.
+        servers: u64,
+        /// Additional flags for each server.
+        flags: Vec<String>,
+    },
+    /// Starts clients that send requests while the scenario continues.
+    Load(Load),
+    /// Stops the clients.
+    StopLoad,
+    /// Waits.
+    Wait(Duration),
+    /// Measures throughput and latency.
+    Measure(Measure),
+    /// Stops all running servers, then starts them again.
+    Restart {
+        /// Flags that replace those of the same names from now on.
+        flags: Vec<String>,
+    },
+    /// Injects a fault, or repairs one.
+    Fault(Fault),
+    /// Injects a fault if that is possible now, and continues in any case.
+    Try(Fault),
+    /// Changes the membership, and waits until the change is complete.
+    Member(Member),
+    /// Sends one request from a client of its own, and continues without waiting for the response.
+    Operate(Operate),
+    /// Waits until something is true, or fails.
+    Expect(Expect),
+    /// Declares that this run violates a property on purpose. The run fails if it does not.
+    Violates(Violation),
+    /// Stops the cluster.
+    Down,
+}
+
+/// Clients that send requests one after another.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Load {
+    /// Number of clients, each with one request at a time.
+    pub clients: u32,
+    /// Duration; without it, the clients work until they are stopped.
+    pub lasts: Option<Duration>,
+    /// Ratio of reads to writes.
+    pub reads: (u32, u32),
+    /// Number of keys.
+    pub keys: u32,
+    /// Maximum number of requests per second of all clients together; without it, as many as possible.
+    pub rate: Option<u32>,
+}
+
+/// One request of a client.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Operate {
+    /// Name by which `expect` refers to the response.
+    pub name: String,
+    /// Key.
+    pub key: String,
+    /// Value to write; `None` for a read.
+    pub value: Option<String>,
+    /// The only server that receives the request; by default the client looks for the leader.
+    pub to: Option<Target>,
+}
+
+/// A property that a run violates on purpose.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Violation {
+    /// Linearizability of the clients' history.
+    Linearizability,
+    /// A safety property of the servers.
+    Safety,
+}
+
+/// A membership change, or a transfer of leadership.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Member {
+    /// Starts a server, adds it as a learner, and makes it a voter when it has caught up.
+    Add(NodeId),
+    /// Removes a server, and stops its process.
+    Remove(Target),
+    /// Adds servers until the cluster has this many voters.
+    Grow(u64),
+    /// Transfers leadership to a server.
+    MoveLeader(Target),
+    /// Proposes to add a server that is not running, without waiting. A second change can be proposed meanwhile.
+    ProposeAdd {
+        /// Server.
+        server: NodeId,
+        /// Name by which `expect` refers to the response.
+        name: String,
+    },
+}
+
+/// Forms of all commands except faults.
+pub const COMMANDS: &[Form<Command>] = &[
+    Form(
+        "up 3 [SERVER FLAGS…]",
+        "creates a cluster with this many servers; flags that name programs, paths or addresses belong on the command line",
+        |words| {
+            let servers = words.number("a number of servers", 1..=SERVERS_MAX)?;
+            Ok(Command::Up { servers, flags: words.take_all() })
+        },
+    ),
+    Form(
+        "load 8 clients [for 10s] [reads 1:1] [keys 16] [rate 500]",
+        "starts clients that send requests while the scenario continues; `rate` is the maximum per second, for all together",
+        load,
+    ),
+    Form("stop-load", "stops the clients", |_| Ok(Command::StopLoad)),
+    Form("wait 3s", "waits", |words| words.time().map(Command::Wait)),
+    Form(
+        "put KEY VALUE [to SERVER] [as NAME]",
+        "writes a value, without waiting for the response; the request goes to SERVER only, or to the leader",
+        |words| operate(words.word("a key")?, Some(words.word("a value")?), words),
+    ),
+    Form("get KEY [to SERVER] [as NAME]", "reads a value, without waiting for the response", |words| {
+        operate(words.word("a key")?, None, words)
+    }),
+    Form(
+        "measure NAME: reads 10:1 [clients 16] [keys 64] for 1s",
+        "measures throughput and latency; each client sends its next request after a response. NAME is only a label: \
+         measurements with the same name, ratio and number of clients are samples of one row",
+        |words| measure::measure(words).map(Command::Measure),
+    ),
+    Form(
+        "restart all [SERVER FLAGS…]",
+        "stops all servers, starts them with these flags in place of those of the same names, and waits for a leader",
+        restart,
+    ),
+    Form("add n4", "starts a server, adds it as a learner, and makes it a voter", |words| {
+        Ok(Command::Member(Member::Add(words.name()?)))
+    }),
+    Form("remove SERVER", "removes a server, and stops its process", |words| {
+        Ok(Command::Member(Member::Remove(words.target()?)))
+    }),
+    Form("grow 5", "adds servers until the cluster has this many voters", |words| {
+        Ok(Command::Member(Member::Grow(words.number("a number of voters", 1..=SERVERS_MAX)?)))
+    }),
+    Form(
+        "propose-add n4 [as NAME]",
+        "proposes to add a server that is not running, without waiting",
+        |words| {
+            let server = words.name()?;
+            Ok(Command::Member(Member::ProposeAdd { server, name: name(words, &server.to_string())? }))
+        },
+    ),
+    Form("move-leader SERVER", "transfers leadership to a server", |words| {
+        Ok(Command::Member(Member::MoveLeader(words.target()?)))
+    }),
+    Form("try FAULT", "injects a fault if that is possible now, and continues in any case", |words| {
+        words.form("fault", FAULTS).map(Command::Try)
+    }),
+    Form("expect CONDITION within 4s", "waits until the condition is true, or fails", |words| {
+        Expect::parse(words).map(Command::Expect)
+    }),
+    Form(
+        "violates linearizability|safety",
+        "declares that this run violates a property on purpose; the run fails if it does not",
+        |words| {
+            let all = [Violation::Linearizability, Violation::Safety].map(|kind| (kind.name(), kind));
+            words.choice("property to violate", &all).map(Command::Violates)
+        },
+    ),
+    Form("down", "stops the cluster", |_| Ok(Command::Down)),
+];
+
+impl Command {
+    /// Parses a line. Returns `None` if it is empty or a comment.
+    ///
+    /// # Errors
+    ///
+    /// The mistake, with its column.
+    pub fn parse_line(line: &str) -> Result<Option<Command>, Mistake> {
+        let mut words = Words::of(line);
+        if words.peek().is_none() {
+            return Ok(None);
+        }
+        let verbs = COMMANDS.iter().map(|form| (form.verb(), false));
+        let verbs: Vec<_> = verbs.chain(FAULTS.iter().map(|form| (form.verb(), true))).collect();
+        let is_fault = Words::of(line).choice("command", &verbs)?;
+        let command = if is_fault {
+            Command::Fault(words.form("fault", FAULTS)?)
+        } else {
+            words.form("command", COMMANDS)?
+        };
+        words.peek().map_or(Ok(Some(command)), |word| Err(words.wrong(word, "expected here")))
+    }
+
+    /// Returns the fault that the command injects, or tries to inject.
+    pub fn fault(&self) -> Option<&Fault> {
+        match self {
+            Command::Fault(fault) | Command::Try(fault) => Some(fault),
+            _ => None,
+        }
+    }
+}
+
+impl Violation {
+    /// Returns the name in scenario files.
+    pub fn name(self) -> &'static str {
+        match self {
+            Violation::Linearizability => "linearizability",
+            Violation::Safety => "safety",
+        }
+    }
+}
+
+impl Load {
+    /// Returns the plan for the load generator. The clients are numbered from `first`.
+    pub fn plan(&self, first: u64, seed: u64) -> Plan {
+        let Load { clients, reads, keys, rate, .. } = *self;
+        let clients = first..first + u64::from(clients);
+        Plan { clients, keys: keys.into(), key_prefix: KEY_PREFIX, reads, mix: Mix::All, rate, seed }
+    }
+}
+
+impl Default for Load {
+    fn default() -> Load {
+        Load { clients: 8, lasts: None, reads: (1, 1), keys: 16, rate: None }
+    }
+}
+
+fn load(words: &mut Words<'_>) -> Parsed<Command> {
+    let mut load = Load { clients: words.number("a number of clients", 1..=1000)?, ..Load::default() };
+    words.keyword(&["clients", "client"])?;
+    words.options(&["for", "reads", "keys", "rate"], |name, words| {
+        match name {
+            "for" => load.lasts = Some(words.time()?),
+            "reads" => load.reads = reads(words)?,
+            "keys" => load.keys = words.number("a number of keys", 1..=10_000)?,
+            _ => load.rate = Some(words.number("a number of operations a second", 1..=1_000_000)?),
+        }
+        Ok(())
+    })?;
+    Ok(Command::Load(load))
+}
+
+/// Parses a ratio of reads to writes.
+pub fn reads(words: &mut Words<'_>) -> Parsed<(u32, u32)> {
+    words.value("a read:write ratio (such as 1:1 or 9:1)", ratio)
+}
+
+/// Parses `9:1`, a ratio of reads to writes that are not both 0.
+fn ratio(text: &str) -> Option<(u32, u32)> {
+    let (reads, writes) = text.split_once(':')?;
+    let (reads, writes): (u32, u32) = (reads.parse().ok()?, writes.parse().ok()?);
+    Some((reads, writes)).filter(|(reads, writes)| (1..=1000).contains(reads.max(writes)))
+}
+
+fn restart(words: &mut Words<'_>) -> Parsed<Command> {
+    words.keyword(&["all"])?;
+    match words.peek().filter(|word| !word.text.starts_with("--")) {
+        Some(word) => Err(words.wrong(word, "a server's flag (such as --read-mode)")),
+        None => Ok(Command::Restart { flags: words.take_all() }),
+    }
+}
+
+fn operate(key: String, value: Option<String>, words: &mut Words<'_>) -> Parsed<Command> {
+    let to = words.after("to", Words::target)?;
+    Ok(Command::Operate(Operate { name: name(words, &key)?, key, value, to }))
+}
+
+/// Parses `as NAME`, if it is there.
+fn name(words: &mut Words<'_>, default: &str) -> Parsed<String> {
+    if words.take("as") { words.word("a name") } else { Ok(default.to_string()) }
+}
+
+impl fmt::Display for Command {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let spaced = |flags: &[String]| flags.iter().flat_map(|flag| [" ", flag]).collect::<String>();
+        let named = |name: &str, default: &str| option("as", (name != default).then_some(name));
+        match self {
+            Command::Up { servers, flags } => write!(f, "up {servers}{}", spaced(flags)),
+            Command::Load(Load { clients, lasts, reads: (reads, writes), keys, rate }) => {
+                let (lasts, rate) = (option("for", lasts.map(Time)), option("rate", *rate));
+                write!(f, "load {clients} clients{lasts} reads {reads}:{writes} keys {keys}{rate}")
+            }
+            Command::StopLoad => f.write_str("stop-load"),
+            Command::Wait(time) => write!(f, "wait {}", Time(*time)),
+            Command::Measure(measure) => measure.fmt(f),
+            Command::Restart { flags } => write!(f, "restart all{}", spaced(flags)),
+            Command::Fault(fault) => fault.fmt(f),
+            Command::Try(fault) => write!(f, "try {fault}"),
+            Command::Member(Member::Add(server)) => write!(f, "add {server}"),
+            Command::Member(Member::Remove(server)) => write!(f, "remove {server}"),
+            Command::Member(Member::Grow(voters)) => write!(f, "grow {voters}"),
+            Command::Member(Member::MoveLeader(server)) => write!(f, "move-leader {server}"),
+            Command::Member(Member::ProposeAdd { server, name }) => {
+                write!(f, "propose-add {server}{}", named(name, &server.to_string()))
+            }
+            Command::Operate(Operate { name, key, value, to }) => {
+                let request =
+                    value.as_ref().map_or(format!("get {key}"), |value| format!("put {key} {value}"));
+                write!(f, "{request}{}{}", option("to", *to), named(name, key))
+            }
+            Command::Expect(expect) => expect.fmt(f),
+            Command::Violates(violation) => write!(f, "violates {}", violation.name()),
+            Command::Down => f.write_str("down"),
+        }
+    }
+}

@@ -1,0 +1,226 @@
+//! Expectations: what a scenario waits for.
+//!
+//! A new condition needs a variant of [`Expected`], a form in [`CONDITIONS`] and an arm of `Display`, all in this file.
+//! The runner decides whether it is true.
+
+use std::fmt;
+use std::time::Duration;
+
+use raftlab_core::NodeId;
+use raftlab_units::suggest::unknown;
+use serde::{Deserialize, Serialize};
+
+use crate::words::{Form, Parsed, Time, Word, Words};
+use crate::{Mistake, SERVERS_MAX};
+
+/// An expectation.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Expect {
+    /// Condition.
+    pub what: Expected,
+    /// Timeout.
+    pub within: Duration,
+}
+
+/// A condition of an expectation.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Expected {
+    /// A server is leader and a majority of its voters follow it. If a server is named, it is that one.
+    Leader(Option<NodeId>),
+    /// No leader has a majority behind it.
+    NoLeader,
+    /// All running servers follow the same leader, and have applied everything that was committed when the waiting
+    /// began.
+    AllCaughtUp,
+    /// The leader's committed configuration has this many voters.
+    Voters(u64),
+    /// A request that was sent after the last fault or repair succeeds after the waiting began.
+    RequestSucceeds,
+    /// The process of this server has ended.
+    Down(NodeId),
+    /// A client's request has this outcome.
+    Outcome {
+        /// Name of the request.
+        name: String,
+        /// Outcome.
+        outcome: ExpectedOutcome,
+    },
+    /// A key has this value in the state machines of all running servers, or of one.
+    Value {
+        /// Key.
+        key: String,
+        /// Value; `None` if the key must not exist.
+        value: Option<String>,
+        /// The only server to look at.
+        at: Option<NodeId>,
+    },
+    /// A server has truncated uncommitted entries that conflict with a leader's log.
+    Truncated(NodeId),
+    /// A server has installed a snapshot from a leader.
+    Installed(NodeId),
+    /// The same server stays leader in the same term until the timeout, and no server is in a higher term.
+    SameLeader,
+    /// Another server becomes leader at least this many times.
+    LeaderChanges(u64),
+    /// Two servers are leaders at the same time, and each hears a majority of the voters that it knows.
+    TwoLeaders,
+}
+
+/// The outcome of a client's request, as scenarios write it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ExpectedOutcome {
+    /// The request took effect.
+    Done,
+    /// The request had no effect, and never will.
+    Failed,
+    /// Unknown: the request may still take effect.
+    Unknown,
+    /// The value that was read; `None` if the key did not exist.
+    Read(Option<String>),
+}
+
+/// Forms of conditions. A line has the first form whose keywords it has, each in its place. Words with a digit or a
+/// capital letter stand for values, and the parser of the form gets only those.
+pub const CONDITIONS: &[Form<Expected>] = &[
+    Form("leader [n1]", "a majority follows a leader; if a server is named, that one", |words| {
+        let is_named = words.peek().is_some_and(|word| word.text != "within");
+        is_named.then(|| words.name()).transpose().map(Expected::Leader)
+    }),
+    Form("no leader", "no leader has a majority behind it", |_| Ok(Expected::NoLeader)),
+    Form("1 leader change", "another server becomes leader", leader_changes),
+    Form("2 leader changes", "another server becomes leader, twice", leader_changes),
+    Form("two leaders at once", "two leaders each hear from a majority of the voters that they know", |_| {
+        Ok(Expected::TwoLeaders)
+    }),
+    Form("same leader", "the leader and its term stay the same: `for 4s`", |_| Ok(Expected::SameLeader)),
+    Form("all caught up", "all running servers follow one leader, and have applied all its commits", |_| {
+        Ok(Expected::AllCaughtUp)
+    }),
+    Form("a request succeeds", "a request that was sent after the last fault succeeds", |_| {
+        Ok(Expected::RequestSucceeds)
+    }),
+    Form("NAME done", "the request with this name took effect", |words| {
+        outcome(words, ExpectedOutcome::Done)
+    }),
+    Form("NAME failed", "it had no effect, and never will", |words| outcome(words, ExpectedOutcome::Failed)),
+    Form("NAME unknown", "it may still take effect", |words| outcome(words, ExpectedOutcome::Unknown)),
+    Form("NAME reads VALUE", "the read with this name returns this value, or `nothing`", |words| {
+        Ok(Expected::Outcome { name: words.word("a name")?, outcome: ExpectedOutcome::Read(value(words)?) })
+    }),
+    Form("KEY = VALUE [on n1]", "all running servers, or this one, have applied this value", |words| {
+        let (key, value) = (words.word("a key")?, value(words)?);
+        let at = if words.take("on") && !words.take("all") { Some(words.name()?) } else { None };
+        Ok(Expected::Value { key, value, at })
+    }),
+    Form("5 voters", "the committed configuration has this many voters", |words| {
+        words.number("a number of voters", 1..=SERVERS_MAX).map(Expected::Voters)
+    }),
+    Form("n1 down", "the process has ended", |words| words.name().map(Expected::Down)),
+    Form(
+        "n1 truncated",
+        "since its start, the server has removed entries in conflict with a leader's",
+        |words| words.name().map(Expected::Truncated),
+    ),
+    Form(
+        "n1 installed a snapshot",
+        "since its start, the server has installed a leader's snapshot",
+        |words| words.name().map(Expected::Installed),
+    ),
+];
+
+impl Expect {
+    /// Parses what follows `expect`.
+    pub(crate) fn parse(words: &mut Words<'_>) -> Parsed<Expect> {
+        let first = words.peek().ok_or_else(|| words.missing("a condition"))?;
+        let required = |form: &Form<Expected>| form.0.split(" [").next().unwrap_or_default();
+        let keywords = |form: &Form<Expected>| -> Vec<(usize, &str)> {
+            let is_value = |word: &str| word.contains(|c: char| c.is_ascii_digit() || c.is_ascii_uppercase());
+            required(form).split(' ').enumerate().filter(|(_, word)| !is_value(word)).collect()
+        };
+        let is_there = |(at, keyword)| words.rest.get(at).is_some_and(|word: &Word| word.text == keyword);
+        let Some(form) = CONDITIONS.iter().find(|form| keywords(form).into_iter().all(is_there)) else {
+            let message = unknown("condition", first.text, CONDITIONS.iter().map(required));
+            return Err(Mistake::new(first.column, message));
+        };
+        for (at, _) in keywords(form).into_iter().rev() {
+            words.rest.remove(at);
+        }
+        let what = form.2(words)?;
+        words.keyword(&[what.preposition()])?;
+        Ok(Expect { what, within: words.time()? })
+    }
+}
+
+impl Expected {
+    /// Returns whether the condition must be true all the time until the timeout. The others must be true once.
+    pub fn is_lasting(&self) -> bool {
+        matches!(self, Expected::SameLeader)
+    }
+
+    fn preposition(&self) -> &'static str {
+        if self.is_lasting() { "for" } else { "within" }
+    }
+
+    /// Returns the server that the condition names.
+    pub(crate) fn server(&self) -> Option<NodeId> {
+        match *self {
+            Expected::Leader(server) | Expected::Value { at: server, .. } => server,
+            Expected::Down(server) | Expected::Truncated(server) | Expected::Installed(server) => {
+                Some(server)
+            }
+            _ => None,
+        }
+    }
+}
+
+fn leader_changes(words: &mut Words<'_>) -> Parsed<Expected> {
+    words.number("a number of changes", 1..=999).map(Expected::LeaderChanges)
+}
+
+fn outcome(words: &mut Words<'_>, outcome: ExpectedOutcome) -> Parsed<Expected> {
+    Ok(Expected::Outcome { name: words.word("a name")?, outcome })
+}
+
+fn value(words: &mut Words<'_>) -> Parsed<Option<String>> {
+    Ok(Some(words.word("a value (or `nothing`)")?).filter(|value| value != "nothing"))
+}
+
+impl fmt::Display for Expect {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "expect {} {} {}", self.what, self.what.preposition(), Time(self.within))
+    }
+}
+
+impl fmt::Display for Expected {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Expected::Leader(None) => f.write_str("leader"),
+            Expected::Leader(Some(server)) => write!(f, "leader {server}"),
+            Expected::NoLeader => f.write_str("no leader"),
+            Expected::AllCaughtUp => f.write_str("all caught up"),
+            Expected::Voters(voters) => write!(f, "{voters} voters"),
+            Expected::RequestSucceeds => f.write_str("a request succeeds"),
+            Expected::Down(server) => write!(f, "{server} down"),
+            Expected::Outcome { name, outcome } => match outcome {
+                ExpectedOutcome::Done => write!(f, "{name} done"),
+                ExpectedOutcome::Failed => write!(f, "{name} failed"),
+                ExpectedOutcome::Unknown => write!(f, "{name} unknown"),
+                ExpectedOutcome::Read(value) => {
+                    write!(f, "{name} reads {}", value.as_deref().unwrap_or("nothing"))
+                }
+            },
+            Expected::Value { key, value, at } => {
+                let at = at.map_or("all".into(), |at| at.to_string());
+                write!(f, "{key} = {} on {at}", value.as_deref().unwrap_or("nothing"))
+            }
+            Expected::Truncated(server) => write!(f, "{server} truncated"),
+            Expected::Installed(server) => write!(f, "{server} installed a snapshot"),
+            Expected::SameLeader => f.write_str("same leader"),
+            Expected::LeaderChanges(1) => f.write_str("1 leader change"),
+            Expected::LeaderChanges(changes) => write!(f, "{changes} leader changes"),
+            Expected::TwoLeaders => f.write_str("two leaders at once"),
+        }
+    }
+}

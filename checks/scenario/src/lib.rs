@@ -1,0 +1,157 @@
+//! Scenarios: scripts that say what is done to a cluster, and what is expected of it. One command per line.
+//!
+//! ```text
+//! # The leader is killed, and another server takes over.
+//! up 3
+//! load 8 clients
+//! kill leader
+//! expect leader within 4s
+//! start all
+//! expect all caught up within 10s
+//! down
+//! ```
+//!
+//! A [`Command`] is plain data, which a runner carries out. The modules `command`, `fault` and `expect` each hold a type,
+//! the table of its forms, and its formatting. The parser, the help text ([`syntax`]) and the error messages all come from
+//! these tables.
+
+mod check;
+mod command;
+mod error;
+mod expect;
+mod fault;
+mod generate;
+pub mod library;
+mod measure;
+mod script;
+mod soak;
+mod words;
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+pub use self::command::{Command, KEY_PREFIX, Load, Member, Operate, Violation};
+pub use self::error::{Mistake, ScenarioError};
+pub use self::expect::{Expect, Expected, ExpectedOutcome};
+pub use self::fault::{DataFault, Fault, Injection, Proposal, Target};
+pub use self::generate::{Faults, Random};
+pub use self::measure::Measure;
+pub use self::script::Script;
+pub use self::soak::soak;
+pub use self::words::Time;
+
+/// Maximum number of voters.
+const SERVERS_MAX: u64 = 9;
+
+/// A scenario that was parsed and checked: it starts with `up`, and names only servers that exist.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Scenario {
+    /// Name: that of the file, without its extension.
+    pub name: String,
+    /// Description: the comment at the top of the file.
+    pub about: String,
+    /// Commands, in order.
+    pub steps: Vec<Step>,
+}
+
+/// A line with a command.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Step {
+    /// Line number, from 1.
+    pub line: usize,
+    /// Command.
+    pub command: Command,
+}
+
+/// The usage of a form of the language, such as `kill SERVER`, and its help text.
+pub type Syntax = (&'static str, &'static str);
+
+/// Returns all forms of the language, under their headings: commands, faults, and conditions.
+pub fn syntax() -> [(&'static str, Vec<Syntax>); 3] {
+    fn help<T>(forms: &[words::Form<T>]) -> Vec<Syntax> {
+        forms.iter().map(|form| (form.0, form.1)).collect()
+    }
+    [
+        ("Commands", help(command::COMMANDS)),
+        ("Faults", help(fault::FAULTS)),
+        ("Conditions of `expect`", help(expect::CONDITIONS)),
+    ]
+}
+
+impl Scenario {
+    /// Parses a scenario. `file` is its name in error messages.
+    ///
+    /// # Errors
+    ///
+    /// All lines that cannot be parsed. If there are none, all commands in a wrong place, with servers that do not
+    /// exist, or that name a program or a path.
+    pub fn parse(file: &str, text: &str) -> Result<Scenario, ScenarioError> {
+        let scenario = Scenario::parse_recorded(file, text)?;
+        let mistakes: Vec<_> = check::harmless(&scenario.steps).collect();
+        if mistakes.is_empty() {
+            Ok(scenario)
+        } else {
+            Err(ScenarioError { file: file.to_string(), mistakes })
+        }
+    }
+
+    /// Parses the scenario of a past run, to which the command line may have added programs and paths. It must not be
+    /// played.
+    ///
+    /// # Errors
+    ///
+    /// As [`Scenario::parse`], except for programs and paths.
+    pub fn parse_recorded(file: &str, text: &str) -> Result<Scenario, ScenarioError> {
+        let (mut steps, mut mistakes) = (Vec::new(), Vec::new());
+        for (line, text) in (1..).zip(text.lines()) {
+            match Command::parse_line(text) {
+                Ok(Some(command)) => steps.push(Step { line, command }),
+                Ok(None) => {}
+                Err(mistake) => mistakes.push((line, mistake)),
+            }
+        }
+        if mistakes.is_empty() {
+            mistakes = check::order(&steps).chain(check::servers(&steps)).collect();
+        }
+        if !mistakes.is_empty() {
+            return Err(ScenarioError { file: file.to_string(), mistakes });
+        }
+        let name = file.rsplit('/').next().unwrap_or(file).trim_end_matches(".scenario").to_string();
+        let about = text.lines().map_while(|line| line.strip_prefix('#')).map(str::trim);
+        Ok(Scenario { name, about: about.collect::<Vec<_>>().join("\n"), steps })
+    }
+
+    /// Returns the first line of the description.
+    pub fn title(&self) -> &str {
+        self.about.lines().next().unwrap_or_default()
+    }
+
+    /// Returns the initial number of servers, and their additional flags. There are none without `up`.
+    pub fn founding(&self) -> (u64, Vec<String>) {
+        match self.steps.first().map(|step| &step.command) {
+            Some(Command::Up { servers, flags }) => (*servers, flags.clone()),
+            _ => (0, Vec::new()),
+        }
+    }
+
+    /// Returns the properties that the run violates on purpose.
+    pub fn violations(&self) -> Vec<Violation> {
+        let of = |step: &Step| match step.command {
+            Command::Violates(violation) => Some(violation),
+            _ => None,
+        };
+        self.steps.iter().filter_map(of).collect()
+    }
+}
+
+impl fmt::Display for Scenario {
+    /// Formats the whole file: the description, and a line for each command.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for line in self.about.lines() {
+            writeln!(f, "{}", format!("# {line}").trim_end())?;
+        }
+        writeln!(f)?;
+        self.steps.iter().try_for_each(|step| writeln!(f, "{}", step.command))
+    }
+}

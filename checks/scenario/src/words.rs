@@ -1,0 +1,258 @@
+//! The words of a line, and the values that they can be: durations, numbers, servers, options.
+
+use std::fmt;
+use std::ops::RangeInclusive;
+use std::str::FromStr;
+use std::time::Duration;
+
+use raftlab_core::NodeId;
+use raftlab_node::peers;
+use raftlab_units::duration;
+use raftlab_units::suggest::{similar, unknown};
+
+use crate::{Mistake, Target};
+
+/// Names of roles.
+const ROLES: [&str; 2] = ["leader", "follower"];
+
+/// Highest number in the name of a server. It leaves room for the names that `grow` chooses, and a server of another
+/// system has its number in one byte of its IP address.
+pub const NAME_MAX: u64 = 200;
+
+/// A value that was parsed, or the mistake in its place.
+pub type Parsed<T> = Result<T, Mistake>;
+
+/// A form of a command, a fault or a condition: its usage, its help text, and the parser of what follows its keywords.
+pub struct Form<T>(pub &'static str, pub &'static str, pub fn(&mut Words<'_>) -> Parsed<T>);
+
+/// A word, and the column where it starts, in characters from 1.
+#[derive(Clone, Copy, Debug)]
+pub struct Word<'a> {
+    pub text: &'a str,
+    pub column: usize,
+}
+
+/// The words of a line that the parser has not taken yet.
+#[derive(Debug)]
+pub struct Words<'a> {
+    pub rest: Vec<Word<'a>>,
+    /// Column after the last character.
+    end: usize,
+    /// Usage of the line's form, once that is known. Error messages show it.
+    pub usage: &'static str,
+}
+
+impl<T> Form<T> {
+    /// Returns the first word of the usage.
+    pub fn verb(&self) -> &'static str {
+        self.0.split(' ').next().unwrap_or_default()
+    }
+}
+
+impl<'a> Words<'a> {
+    /// Splits a line at spaces and around `|`. A `#` at the start of a word starts a comment.
+    pub fn of(line: &'a str) -> Words<'a> {
+        let (mut rest, mut column, mut end) = (Vec::new(), 1, 1);
+        let is_separator = |c: char| c.is_whitespace() || c == '|';
+        for part in line.split_inclusive(is_separator).take_while(|part| !part.starts_with('#')) {
+            let (word, separator) = part.split_at(part.find(is_separator).unwrap_or(part.len()));
+            for text in [word, separator] {
+                let start = column;
+                column += text.chars().count();
+                if !text.trim().is_empty() {
+                    rest.push(Word { text, column: start });
+                    end = column;
+                }
+            }
+        }
+        Words { rest, end, usage: "" }
+    }
+
+    /// Returns the next word without taking it.
+    pub fn peek(&self) -> Option<Word<'a>> {
+        self.rest.first().copied()
+    }
+
+    /// Takes the next word. If there is none, the error message says that `what` is missing.
+    pub fn next(&mut self, what: &str) -> Parsed<Word<'a>> {
+        if self.rest.is_empty() { Err(self.missing(what)) } else { Ok(self.rest.remove(0)) }
+    }
+
+    /// Takes the next word if it is `text`, with or without two leading dashes.
+    pub fn take(&mut self, text: &str) -> bool {
+        self.peek().is_some_and(|word| word.text.trim_start_matches("--") == text) && self.next(text).is_ok()
+    }
+
+    /// Takes all remaining words.
+    pub fn take_all(&mut self) -> Vec<String> {
+        self.rest.drain(..).map(|word| word.text.to_string()).collect()
+    }
+
+    /// Returns the mistake that the line ends without `what`.
+    pub fn missing(&self, what: &str) -> Mistake {
+        Mistake::new(self.end, format!("the line needs {what} here: `{}`", self.usage))
+    }
+
+    /// Returns the mistake that `word` is not `what`.
+    pub fn wrong(&self, word: Word<'_>, what: &str) -> Mistake {
+        Mistake::new(word.column, format!("`{}` is not {what}: `{}`", word.text, self.usage))
+    }
+
+    /// Takes the next word, and parses it as `what`.
+    pub fn value<T>(&mut self, what: &str, parse: impl FnOnce(&str) -> Option<T>) -> Parsed<T> {
+        let word = self.next(what)?;
+        parse(word.text).ok_or_else(|| self.wrong(word, what))
+    }
+
+    /// Takes any word.
+    pub fn word(&mut self, what: &str) -> Parsed<String> {
+        self.value(what, |text| Some(text.to_string()))
+    }
+
+    /// Takes the next word, which must be one of `keywords`. Error messages name the first.
+    pub fn keyword(&mut self, keywords: &[&str]) -> Parsed<()> {
+        self.value(&format!("`{}`", keywords[0]), |text| keywords.contains(&text).then_some(()))
+    }
+
+    /// Takes the name of one of `choices`, and returns its value.
+    pub fn choice<T: Copy>(&mut self, what: &str, choices: &[(&str, T)]) -> Parsed<T> {
+        let Word { text, column } = self.next(&format!("a {what}"))?;
+        let chosen = choices.iter().find(|(name, _)| *name == text).map(|(_, value)| *value);
+        chosen.ok_or_else(|| Mistake::new(column, unknown(what, text, choices.iter().map(|(name, _)| *name))))
+    }
+
+    /// Parses a line, or its rest, by the one of `forms` whose verb comes next.
+    pub fn form<T>(&mut self, what: &str, forms: &[Form<T>]) -> Parsed<T> {
+        let verbs: Vec<_> = forms.iter().map(|form| (form.verb(), form)).collect();
+        let Form(usage, _, parse) = self.choice(what, &verbs)?;
+        self.usage = usage;
+        parse(self)
+    }
+
+    /// Parses a value if the next word is `keyword`.
+    pub fn after<T>(&mut self, keyword: &str, parse: fn(&mut Self) -> Parsed<T>) -> Parsed<Option<T>> {
+        self.take(keyword).then(|| parse(self)).transpose()
+    }
+
+    /// Parses a value unless the line has ended.
+    pub fn optional<T>(&mut self, parse: fn(&mut Self) -> Parsed<T>) -> Parsed<Option<T>> {
+        self.peek().map(|_| parse(self)).transpose()
+    }
+
+    /// Parses options until the line ends, in any order and each at most once: `drop 10% delay 5ms`. `parse` is called
+    /// after each of their `names`.
+    pub fn options(
+        &mut self,
+        names: &[&str],
+        mut parse: impl FnMut(&str, &mut Self) -> Parsed<()>,
+    ) -> Parsed<()> {
+        let (names, mut seen): (Vec<_>, _) = (names.iter().map(|name| (*name, *name)).collect(), Vec::new());
+        while let Some(Word { text, column }) = self.peek() {
+            self.rest[0].text = text.trim_start_matches("--");
+            let name = self.choice("valid option of this verb", &names)?;
+            if seen.contains(&name) {
+                return Err(Mistake::new(column, format!("`{name}` is given twice")));
+            }
+            seen.push(name);
+            parse(name, self)?;
+        }
+        Ok(())
+    }
+
+    /// Parses a duration.
+    pub fn time(&mut self) -> Parsed<Duration> {
+        self.value("a length of time (500ms, 1.5s or 2m, up to 24h)", |text| duration(text).ok())
+    }
+
+    /// Parses a duration, and returns it in milliseconds.
+    pub fn ms(&mut self) -> Parsed<f64> {
+        Ok(self.time()?.as_secs_f64() * 1000.0)
+    }
+
+    /// Parses an integer in a range.
+    pub fn number<T>(&mut self, what: &str, range: RangeInclusive<T>) -> Parsed<T>
+    where
+        T: FromStr + PartialOrd + fmt::Display,
+    {
+        let what = format!("{what} from {} to {}", range.start(), range.end());
+        self.value(&what, |text| text.parse().ok().filter(|number| range.contains(number)))
+    }
+
+    /// Parses the name of a server.
+    pub fn name(&mut self) -> Parsed<NodeId> {
+        self.next("a server's name (such as n1)")?.name()
+    }
+
+    /// Parses a server, by name or by role.
+    pub fn target(&mut self) -> Parsed<Target> {
+        self.next("a server (n1, leader or follower)")?.target()
+    }
+
+    /// Parses at least one server up to a word in `ends`, separated by spaces or commas.
+    pub fn list<T>(&mut self, ends: &[&str], parse: fn(Word<'a>) -> Parsed<T>) -> Parsed<Vec<T>> {
+        let mut servers = Vec::new();
+        while self.peek().is_some_and(|word| !ends.contains(&word.text.trim_start_matches("--"))) {
+            let Word { text, mut column } = self.rest.remove(0);
+            for text in text.split(',') {
+                servers.extend((!text.is_empty()).then(|| parse(Word { text, column })).transpose()?);
+                column += text.chars().count() + 1;
+            }
+        }
+        if servers.is_empty() {
+            return Err(Mistake::new(self.end, format!("no server is named: `{}`", self.usage)));
+        }
+        Ok(servers)
+    }
+}
+
+impl Word<'_> {
+    /// Parses the name of a server.
+    pub fn name(self) -> Parsed<NodeId> {
+        let message = match peers::server_name(self.text) {
+            Ok(server) if server.0 <= NAME_MAX => return Ok(server),
+            Ok(_) => format!("`{}` is too high a name: use n1 to n{NAME_MAX}", self.text),
+            Err(error) => error.to_string(),
+        };
+        Err(Mistake::new(self.column, message))
+    }
+
+    /// Parses a server, by name or by role.
+    pub fn target(self) -> Parsed<Target> {
+        let message = match (self.text, self.name()) {
+            ("leader", _) => return Ok(Target::Leader),
+            ("follower", _) => return Ok(Target::Follower),
+            (_, Ok(server)) => return Ok(Target::Server(server)),
+            (text, _) if !similar(text, ROLES).is_empty() => unknown("server", text, ROLES),
+            (_, Err(Mistake { message, .. })) => {
+                format!("{message}; `leader` and `follower` stand for a server with that role")
+            }
+        };
+        Err(Mistake::new(self.column, message))
+    }
+}
+
+/// Formats an optional part of a line, with its leading space: ` rate 500`, or nothing.
+pub fn option(keyword: &str, value: Option<impl fmt::Display>) -> String {
+    value.map_or(String::new(), |value| format!(" {keyword} {value}"))
+}
+
+/// Formats servers, separated by commas.
+pub fn list(servers: &[impl ToString]) -> String {
+    servers.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
+}
+
+/// A duration as the parser reads it, in the largest unit that gives a whole number.
+pub struct Time(pub Duration);
+
+impl fmt::Display for Time {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let micros = self.0.as_micros();
+        if micros.is_multiple_of(1_000_000) {
+            write!(f, "{}s", micros / 1_000_000)
+        } else if micros.is_multiple_of(1000) {
+            write!(f, "{}ms", micros / 1000)
+        } else {
+            write!(f, "{micros}us")
+        }
+    }
+}

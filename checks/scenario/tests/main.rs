@@ -1,0 +1,7 @@
+//! Tests of the scenario language and of its generator.
+
+mod fault;
+mod fuzz;
+mod language;
+mod library;
+mod soak;

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use raftlab_lab::diagnose::{Diagnosis, Outcome};
-use raftlab_lab::run::sample::Sample;
+use raftlab_observe::Sample;
 
 fn captured(run: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/diagnose/udp").join(run)

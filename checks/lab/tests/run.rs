@@ -3,5 +3,4 @@
 mod files;
 mod fired;
 mod measured;
-mod metrics;
 mod narrator;

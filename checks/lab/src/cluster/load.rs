@@ -6,7 +6,6 @@
 mod history;
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::path::Path;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -15,13 +14,12 @@ use std::time::Duration;
 use raftlab_check::failure::Failure;
 use raftlab_node::load::Plan;
 use raftlab_node::syncs::percentile;
-use raftlab_units::format::duration;
+use raftlab_observe::Second;
 use tokio::sync::mpsc::UnboundedSender;
 
 use self::history::HistoryFile;
 use super::backend::Request;
 use super::lock::lock;
-use crate::run::files::Second;
 use crate::scenario::Load;
 use raftlab_judge::history::{Action, Operation, Outcome};
 
@@ -246,23 +244,5 @@ impl Tally {
         self.latencies_us.sort_unstable();
         let at = |percent| percentile(&self.latencies_us, percent);
         Second { at_us, p50_us: at(50), p99_us: at(99), ..self.second }
-    }
-}
-
-impl Second {
-    /// Returns whether no operation ended in this second.
-    pub fn is_empty(&self) -> bool {
-        self.done + self.failed + self.unknown == 0
-    }
-}
-
-impl fmt::Display for Second {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Second { done, failed, unknown, p50_us, p99_us, .. } = self;
-        write!(f, "{done} done · {failed} failed · {unknown} unknown")?;
-        if *done > 0 && *p50_us > 0 {
-            write!(f, " · p50 {} · p99 {}", duration(*p50_us), duration(*p99_us))?;
-        }
-        Ok(())
     }
 }

@@ -11,16 +11,16 @@ use raftlab_core::NodeId;
 use raftlab_node::api::StatusDocument;
 use raftlab_node::event::{Event, EventKind};
 use raftlab_node::journal;
+use raftlab_observe::{EventLine, Sample, Second};
 use tokio::sync::watch;
 
 use super::load::Workload;
 use super::lock::lock;
 use super::measure::Measuring;
 use crate::run::clock::Moment;
-use crate::run::files::{EventLine, FaultLine, RunFiles, Second};
+use crate::run::files::{FaultLine, RunFiles};
 use crate::run::fired::FaultCounts;
 use crate::run::narrator::Narrator;
-use crate::run::sample::Sample;
 use crate::scenario::{Fault, Scenario};
 
 /// Subdirectory of a run for the servers' journals.

@@ -24,6 +24,7 @@ use raftlab_core::{Change, NodeId, Span};
 use raftlab_node::api::StatusDocument;
 use raftlab_node::chaos::{Direction, DiskFault, LinkFault};
 use raftlab_node::load::STOP_TIMEOUT;
+use raftlab_observe::metrics;
 use raftlab_sim::host::StartError;
 use raftlab_sim::server::Server;
 use raftlab_sim::{
@@ -44,7 +45,6 @@ use crate::random::host_bugs::weaken;
 use crate::run::clock::Clock;
 use crate::run::files::ServerDocument;
 use crate::run::measured::Sample;
-use crate::run::metrics;
 use crate::run::narrator::{Narrator, Where};
 use crate::scenario::{DataFault, Injection, Load, Measure, Proposal};
 

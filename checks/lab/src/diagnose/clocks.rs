@@ -1,9 +1,9 @@
 //! Errors of the clocks that drive the servers' timers, compared to their uptime or to the clock of the scraper.
 
+use raftlab_observe::Span;
 use raftlab_units::format::float;
 
 use super::series::Series;
-use crate::run::clock::Span;
 
 /// A period in which a server's clock was wrong.
 #[derive(Clone, Debug, PartialEq)]

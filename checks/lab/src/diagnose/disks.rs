@@ -1,8 +1,8 @@
 //! Slow and stalled disks, found in the scraped fsync latencies and counts.
 
+use raftlab_observe::{Role, Sample, Span};
+
 use super::series::{Series, Silence};
-use crate::run::clock::Span;
-use crate::run::sample::{Role, Sample};
 
 /// Fsyncs of one server's disk.
 #[derive(Clone, Debug, PartialEq)]

@@ -1,10 +1,9 @@
 //! Healthy leaders that were deposed by a higher term.
 
+use raftlab_observe::roles::Leadership;
+use raftlab_observe::{EventLine, Role, Span};
+
 use super::series::Series;
-use crate::run::clock::Span;
-use crate::run::files::EventLine;
-use crate::run::roles::Leadership;
-use crate::run::sample::Role;
 
 /// A healthy leader that stepped down because another server had a higher term.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,5 +1,7 @@
 //! Facts about an incident, derived once from the input. The evidence for and against each cause comes from them.
 
+use raftlab_observe::roles::{self, Leadership};
+use raftlab_observe::{Sample, Second, Span};
 use raftlab_units::format::seconds;
 
 use super::clocks::{self, ClockError};
@@ -14,11 +16,7 @@ use super::network::{self, Isolation, Link};
 use super::replication::{self, Backlog, Lag};
 use super::series::{Series, Silence};
 use super::systems::System;
-use crate::run::clock::Span;
-use crate::run::files::Second;
 use crate::run::read::sort_names;
-use crate::run::roles::{self, Leadership};
-use crate::run::sample::Sample;
 
 /// Heartbeat interval, in microseconds, if the servers do not report theirs.
 const HEARTBEAT_US: u64 = 100_000;

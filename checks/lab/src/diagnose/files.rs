@@ -5,12 +5,12 @@ use std::path::Path;
 use std::time::UNIX_EPOCH;
 
 use raftlab_check::failure::Failure;
+use raftlab_observe::Sample;
 use raftlab_units::micros;
 
 use super::input::{self, Input};
 use super::logs::{self, Log};
 use super::{prometheus, systems};
-use crate::run::sample::Sample;
 
 /// Command that saves a page of metrics, for messages.
 const SAVE: &str = "curl -s http://SERVER:2379/metrics > n1-$(date +%s).prom";

@@ -3,9 +3,9 @@
 //! This happens if the core's thread is stopped and the others run. A machine that stops completely does not answer at all,
 //! which is an ordinary [`Silence`].
 
+use raftlab_observe::{Role, Sample, Span};
+
 use super::series::{Series, Silence, Then};
-use crate::run::clock::Span;
-use crate::run::sample::{Role, Sample};
 
 /// Returns the periods in which the core of a server was frozen.
 pub fn frozen(own: &Series, all: &[Series], election_us: u64) -> Vec<Silence> {

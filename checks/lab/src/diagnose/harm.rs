@@ -1,5 +1,7 @@
 //! Impact of an incident, and observations without impact. Without any impact the cluster is healthy, and no cause is named.
 
+use raftlab_observe::roles::Leadership;
+use raftlab_observe::{Second, Span};
 use raftlab_units::format::duration;
 
 use super::disks;
@@ -7,9 +9,6 @@ use super::facts::Facts;
 use super::leaders::{Change, Why};
 use super::logs::{Kind, Remark};
 use super::network::Isolation;
-use crate::run::clock::Span;
-use crate::run::files::Second;
-use crate::run::roles::Leadership;
 
 /// Minimum number of seconds with slow operations that counts as impact. A single one may be noise.
 const SLOW_SECONDS_MIN: usize = 2;

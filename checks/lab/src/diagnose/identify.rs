@@ -4,12 +4,11 @@ use std::collections::BTreeMap;
 
 use raftlab_node::event::{Event, EventKind};
 use raftlab_node::role::RoleReason;
+use raftlab_observe::{EventLine, Role, Sample};
 
 use super::input::Input;
 use super::logs::Log;
 use super::systems::{self, System};
-use crate::run::files::EventLine;
-use crate::run::sample::{Role, Sample};
 
 /// Maximum time from a scrape's request to its answer, in microseconds. The server may become leader in between.
 const LATE_US: u64 = 1_000_000;

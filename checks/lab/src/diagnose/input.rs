@@ -8,13 +8,12 @@ use std::path::{Path, PathBuf};
 use raftlab_check::failure::Failure;
 use raftlab_client::client::endpoints;
 use raftlab_node::event::EventKind;
+use raftlab_observe::{EventLine, Sample, Second, metrics};
 
 use super::logs::{Kind, Remark};
 use super::systems::{self, System};
-use crate::run::files::{DELETED, EventLine, Second};
-use crate::run::metrics;
+use crate::run::files::DELETED;
 use crate::run::read::{self, FileState};
-use crate::run::sample::Sample;
 
 /// Data for a diagnosis. Samples, events and load are ordered by time.
 #[derive(Clone, Debug, Default)]

@@ -1,12 +1,11 @@
 //! Changes of leadership, and whether they were planned.
 
+use raftlab_observe::roles::{self, Leadership, Observation, Timeline};
+use raftlab_observe::{EventLine, Role, Sample, Span};
+
 use super::input::Input;
 use super::series::Series;
 use super::systems::System;
-use crate::run::clock::Span;
-use crate::run::files::EventLine;
-use crate::run::roles::{self, Leadership, Observation, Timeline};
-use crate::run::sample::{Role, Sample};
 
 /// Maximum time from `TimeoutNow`, the message that transfers leadership, to the start of the election, in
 /// microseconds.

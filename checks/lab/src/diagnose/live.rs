@@ -7,13 +7,13 @@ use raftlab_check::console::Console;
 use raftlab_check::failure::Failure;
 use raftlab_check::verdict::exit;
 use raftlab_client::client::Server;
+use raftlab_observe::Sample;
 use raftlab_units::micros;
 
 use super::input::Input;
 use super::systems::{self, System};
 use crate::cluster::recording::SAMPLES_EVERY_US;
 use crate::run::clock::Moment;
-use crate::run::sample::Sample;
 
 /// Timeout of a request. A slower server counts as unreachable.
 const TIMEOUT: Duration = Duration::from_millis(500);

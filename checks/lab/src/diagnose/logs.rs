@@ -6,11 +6,10 @@ use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use raftlab_node::event::{Event, EventKind};
 use raftlab_node::role::RoleReason;
+use raftlab_observe::{EventLine, Role};
 use serde_json::Value;
 
 use super::systems::System;
-use crate::run::files::EventLine;
-use crate::run::sample::Role;
 
 /// A line of a server's log that is evidence for or against a cause.
 #[derive(Clone, Debug, PartialEq, Eq)]

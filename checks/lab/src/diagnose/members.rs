@@ -1,9 +1,9 @@
 //! Contradicting configurations, and leaders that committed at the same time.
 
+use raftlab_observe::roles::Leadership;
+use raftlab_observe::{Role, Span};
+
 use super::series::Series;
-use crate::run::clock::Span;
-use crate::run::roles::Leadership;
-use crate::run::sample::Role;
 
 /// Two servers that committed different voters at the same log index.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -2,13 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use raftlab_observe::{EventLine, Role, Sample, Span};
 use raftlab_units::format::float;
 
 use super::disks::delta;
 use super::series::Series;
-use crate::run::clock::Span;
-use crate::run::files::EventLine;
-use crate::run::sample::{Role, Sample};
 
 /// A period in which a reachable server had no contact with the others.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -7,12 +7,12 @@ use std::time::Duration;
 use raftlab_check::failure::Failure;
 use raftlab_check::verdict::exit;
 use raftlab_client::client::{Server, endpoints};
+use raftlab_observe::Sample;
 use serde::Deserialize;
 
 use super::input::Input;
 use super::systems::{self, System};
 use crate::run::clock::Moment;
-use crate::run::sample::Sample;
 
 /// Time that a query may take.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -118,7 +118,7 @@ pub fn samples(name: &str, text: &str, input: &mut Input) -> Result<(), Failure>
         let labels: Vec<String> = own.map(|(label, value)| format!("{label}=\"{value}\"")).collect();
         let labels = if labels.is_empty() { String::new() } else { format!("{{{}}}", labels.join(",")) };
         for (seconds, value) in values {
-            let at_us = crate::run::sample::count(seconds * 1e6);
+            let at_us = raftlab_observe::count(seconds * 1e6);
             let page = pages.entry(server.clone()).or_default().entry(at_us).or_default();
             page.insert((family.clone(), labels.clone()), value);
         }

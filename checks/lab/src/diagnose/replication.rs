@@ -1,12 +1,11 @@
 //! Followers that lag behind, and writes that wait, found in the commit indexes of several scrapes.
 
+use raftlab_observe::{Role, Sample, Span};
 use raftlab_units::format::float;
 
 use super::disks::delta;
 use super::series::Series;
 use super::weight::{DECISIVE, STRONG};
-use crate::run::clock::Span;
-use crate::run::sample::{Role, Sample};
 
 /// A period in which a follower had contact with the leader, but lagged behind.
 #[derive(Clone, Debug, PartialEq, Eq)]

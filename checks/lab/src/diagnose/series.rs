@@ -1,7 +1,6 @@
 //! All samples of one server, and the periods without an answer.
 
-use crate::run::clock::Span;
-use crate::run::sample::{Role, Sample};
+use raftlab_observe::{Role, Sample, Span};
 
 /// All samples of one server.
 #[derive(Clone, Debug)]

@@ -1,13 +1,12 @@
 //! Measurements that show symptoms, one line for each kind. They are listed even if they are normal.
 
+use raftlab_observe::{Sample, Second};
 use raftlab_units::format::duration;
 use serde::Serialize;
 
 use super::causes::FLAPS;
 use super::facts::Facts;
 use super::replication::{LAG_ELECTIONS, PENDING_MANY, PENDING_MIN, WAIT_HEARTBEATS};
-use crate::run::files::Second;
-use crate::run::sample::Sample;
 
 /// Measurements of one kind, normal or not.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::run::metrics::Page;
-use crate::run::sample::{PeerSample, Role, Sample, count, slow_fsyncs};
+use raftlab_observe::metrics::Page;
+use raftlab_observe::{PeerSample, Role, Sample, count, slow_fsyncs};
 
 /// The system that a diagnosis is about.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

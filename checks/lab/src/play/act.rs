@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use raftlab_check::failure::Failure;
 use raftlab_check::verdict::exit;
+use raftlab_observe::Second;
 use tokio::sync::mpsc::UnboundedSender;
 
 use super::members;
 use crate::cluster::backend::Request;
 use crate::cluster::{Cluster, faults};
-use crate::run::files::Second;
 use crate::scenario::{Command, Load, Measure, Operate};
 use raftlab_judge::history::{Action, Outcome};
 

@@ -6,6 +6,7 @@ use raftlab_check::console::text_width;
 use raftlab_check::failure::Failure;
 use raftlab_check::verdict::{Verdict, exit};
 use raftlab_node::chaos::FaultCount;
+use raftlab_observe::{Second, metrics};
 use serde::{Deserialize, Serialize};
 
 use super::Progress;
@@ -13,9 +14,8 @@ use crate::cluster::Cluster;
 use crate::cluster::recording::Samples;
 use crate::report;
 use crate::report::judgements;
-use crate::run::files::{FaultOutcome, ScenarioDocument, Second, Stopped};
+use crate::run::files::{FaultOutcome, ScenarioDocument, Stopped};
 use crate::run::measured;
-use crate::run::metrics;
 
 /// The result of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,6 +1,7 @@
 //! `report.json`: the report for programs. Published fields are never renamed.
 
 use raftlab_check::verdict::Verdict;
+use raftlab_observe::{Span, seconds};
 use raftlab_units::format::float;
 use serde::{Deserialize, Serialize};
 
@@ -8,7 +9,6 @@ use super::Sources;
 use super::configurations::Configuration;
 use super::failovers::Failover;
 use super::findings::ServerFigures;
-use crate::run::clock::{Span, seconds};
 use crate::run::measured;
 use crate::run::read::FileState;
 use raftlab_judge::journals::Figures;

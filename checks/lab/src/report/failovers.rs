@@ -4,14 +4,13 @@
 //! if it explains that silence. Without such a fault, the servers' own reason is the cause.
 
 use raftlab_node::role::RoleReason;
+use raftlab_observe::roles::Leadership;
+use raftlab_observe::{EventLine, Role};
 use raftlab_units::format::float;
 
 use super::configurations::Configuration;
 use crate::run::fault_windows::{FaultKind, FaultWindow, cut_links};
-use crate::run::files::EventLine;
 use crate::run::read::Run;
-use crate::run::roles::Leadership;
-use crate::run::sample::Role;
 use crate::scenario::Fault;
 
 /// A change of leader, or the loss of the last one.

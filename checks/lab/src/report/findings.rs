@@ -1,15 +1,14 @@
 //! Figures derived from the files of a run: leadership, failovers, resources of each server, clients, configurations.
 
+use raftlab_observe::roles::{Leadership, Timeline, leaderless, leaderships};
+use raftlab_observe::{Sample, Second, Span};
 use raftlab_units::format::float;
 
 use super::configurations::{Configuration, configurations};
 use super::failovers::{Failover, failovers};
-use crate::run::clock::Span;
 use crate::run::fault_windows::{FaultWindow, fault_windows};
-use crate::run::files::Second;
 use crate::run::read::Run;
-use crate::run::roles::{Leadership, Timeline, leaderless, leaderships, timelines};
-use crate::run::sample::Sample;
+use crate::run::roles::timelines;
 
 /// Default of `--election-timeout`, in microseconds.
 const ELECTION_TIMEOUT_US: u64 = 1_000_000;

@@ -3,6 +3,7 @@
 
 use raftlab_check::stream::Kind;
 use raftlab_node::event::EventKind;
+use raftlab_observe::roles::leader_at;
 use raftlab_units::format::{duration, grouped, latency, seconds};
 
 use super::Validation;
@@ -12,7 +13,6 @@ use crate::run::fault_windows::{FaultKind, ends};
 use crate::run::files::FaultLine;
 use crate::run::measured::{Row, whole};
 use crate::run::read::Run;
-use crate::run::roles::leader_at;
 use crate::scenario::{Command, Expect, Expected, ExpectedOutcome, Fault, Proposal};
 use raftlab_judge::history::Action;
 

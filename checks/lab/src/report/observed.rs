@@ -13,13 +13,13 @@ use raftlab_check::stream::{Event, Kind, LogEntry, Mark, Role, ServerState};
 use raftlab_check::verdict::{Verdict, exit};
 use raftlab_judge::journals::{Commit, Events, Figures, ServerFigures};
 use raftlab_node::event::EventKind;
+use raftlab_observe::{EventLine, Sample};
 use raftlab_units::format::grouped;
 
 use super::{Judged, Reason, Validation};
 use crate::run::disk_log::DiskWrite;
-use crate::run::files::{EventLine, FaultLine};
+use crate::run::files::FaultLine;
 use crate::run::read::Run;
-use crate::run::sample::{self, Sample};
 
 /// Name of this check in the report.
 pub const WHAT: &str = "logs on disk";
@@ -254,7 +254,7 @@ fn advance(before: Option<&Sample>, own: &Sample, log: &Log<'_>) -> Option<Commi
     // A new leader may have learned its commitIndex from its predecessor.
     let is_new = before.is_none_or(|before| (before.role, before.term) != (own.role, own.term));
     let is_inherited = is_new && log.term_at(to) < Some(term);
-    if own.role != Some(sample::Role::Leader) || to <= from || has_changed || is_inherited {
+    if own.role != Some(raftlab_observe::Role::Leader) || to <= from || has_changed || is_inherited {
         return None;
     }
     let held = |voter: &String| {
@@ -358,7 +358,7 @@ fn event(line: &EventLine, logs: &Logs) -> Option<Event> {
         _ => format!("{server}: {what}"),
     };
     let because = line.event.because().into_iter().collect();
-    let mark = (line.role() == Some(sample::Role::Leader)).then_some(Mark::Election);
+    let mark = (line.role() == Some(raftlab_observe::Role::Leader)).then_some(Mark::Election);
     Some(Event { because, mark, ..new(line.at_us, kind, server, label) })
 }
 
@@ -382,7 +382,7 @@ fn removed(line: &EventLine, logs: &Logs) -> Option<String> {
 /// Returns when a leader first showed each index in its term, by term and index. The entry exists since then.
 fn first_seen(run: &Run) -> BTreeMap<(u64, u64), u64> {
     let mut seen = BTreeMap::new();
-    for own in run.samples.iter().filter(|own| own.role == Some(sample::Role::Leader)) {
+    for own in run.samples.iter().filter(|own| own.role == Some(raftlab_observe::Role::Leader)) {
         if let (Some(term), Some(last)) = (own.term, own.last) {
             seen.entry((term, last)).or_insert(own.at_us);
         }
@@ -426,17 +426,17 @@ impl Shown<'_> {
             durable: true,
         };
         let entries = &self.log.entries[self.log.entries.len().saturating_sub(ENTRIES_MAX)..];
-        let peers = sample.peers.iter().flatten().filter(|_| role == sample::Role::Leader);
+        let peers = sample.peers.iter().flatten().filter(|_| role == raftlab_observe::Role::Leader);
         let progress = peers.filter_map(|peer| {
             let matched = sample.last?.saturating_sub(peer.lag?);
             Some((peer.server.clone(), format!("{matched}/{}", matched + 1)))
         });
         Some(ServerState {
             role: match role {
-                sample::Role::Follower => Role::Follower,
-                sample::Role::PreCandidate => Role::PreCandidate,
-                sample::Role::Candidate => Role::Candidate,
-                sample::Role::Leader => Role::Leader,
+                raftlab_observe::Role::Follower => Role::Follower,
+                raftlab_observe::Role::PreCandidate => Role::PreCandidate,
+                raftlab_observe::Role::Candidate => Role::Candidate,
+                raftlab_observe::Role::Leader => Role::Leader,
             },
             term,
             vote: self.log.vote.filter(|_| self.log.term == term).cloned(),

@@ -9,6 +9,7 @@ use raftlab_check::stream::{
     self, Curve, Detail, Event, Fault, Kind, Mark, ServerState, Status, Stream, Unit,
 };
 use raftlab_check::verdict::Verdict;
+use raftlab_observe::{Role, Sample};
 use raftlab_units::format::float;
 
 use super::followed::{followed, results};
@@ -16,7 +17,6 @@ use super::{Judged, Sources, Validation, captured};
 use crate::run::fault_windows::{FaultKind, FaultWindow, cut_links};
 use crate::run::files::FaultLine;
 use crate::run::read::sort_names;
-use crate::run::sample::{Role, Sample};
 use raftlab_judge::history::{Action, Operation, Outcome};
 
 /// Maximum number of events. In a longer list, only elections, faults, truncations and requests stay.
@@ -361,13 +361,12 @@ fn curves(sources: &Sources) -> Vec<Curve> {
         return curves;
     }
     {
-        let mut add = |chart: &str,
-                       name: &str,
-                       unit: &str,
-                       read: &dyn Fn(&crate::run::files::Second) -> Option<f64>| {
-            let points = sources.run.load.iter().map(|second| (since(second.at_us), read(second))).collect();
-            curves.push(Curve { chart: chart.into(), name: name.into(), unit: unit.into(), points });
-        };
+        let mut add =
+            |chart: &str, name: &str, unit: &str, read: &dyn Fn(&raftlab_observe::Second) -> Option<f64>| {
+                let points =
+                    sources.run.load.iter().map(|second| (since(second.at_us), read(second))).collect();
+                curves.push(Curve { chart: chart.into(), name: name.into(), unit: unit.into(), points });
+            };
         add("Requests per second", "done", "", &|second| Some(float(second.done)));
         add("Requests per second", "failed", "", &|second| Some(float(second.failed)));
         add("Requests per second", "unknown", "", &|second| Some(float(second.unknown)));

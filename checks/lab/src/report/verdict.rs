@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use raftlab_check::verdict::{Verdict, exit};
 use raftlab_node::chaos::FaultCount;
+use raftlab_observe::{Role, Sample};
 use raftlab_units::format::{grouped, seconds};
 
 use super::excuses;
@@ -17,7 +18,6 @@ use super::{Judgements, Linearizability, Validation, observed};
 use crate::run::fault_windows::FaultKind;
 use crate::run::files::Stopped;
 use crate::run::read::Run;
-use crate::run::sample::{Role, Sample};
 use crate::scenario::Violation;
 
 /// Maximum length of the sentence about a violation, in characters. Some violations quote whole logs.

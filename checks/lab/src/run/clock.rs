@@ -24,15 +24,6 @@ pub struct Moment {
     pub unix_us: u64,
 }
 
-/// An interval of the monotonic clock, in microseconds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Span {
-    /// Start of the interval.
-    pub from_us: u64,
-    /// End of the interval.
-    pub until_us: u64,
-}
-
 /// The clock of a run.
 #[derive(Clone, Debug)]
 pub enum Clock {
@@ -66,23 +57,6 @@ impl Moment {
     }
 }
 
-impl Span {
-    /// Returns the length in microseconds.
-    pub fn us(self) -> u64 {
-        self.until_us.saturating_sub(self.from_us)
-    }
-
-    /// Returns whether a moment lies in the interval. Both ends belong to it.
-    pub fn covers(self, at_us: u64) -> bool {
-        (self.from_us..=self.until_us).contains(&at_us)
-    }
-
-    /// Returns whether the two intervals overlap if this one ends `slack_us` later.
-    pub fn meets(self, other: Span, slack_us: u64) -> bool {
-        self.from_us <= other.until_us && other.from_us <= self.until_us.saturating_add(slack_us)
-    }
-}
-
 impl Clock {
     /// Returns the current time.
     pub fn now(&self) -> Moment {
@@ -94,11 +68,6 @@ impl Clock {
             }
         }
     }
-}
-
-/// Converts microseconds to seconds.
-pub fn seconds(us: u64) -> f64 {
-    Duration::from_micros(us).as_secs_f64()
 }
 
 fn unix_us() -> u64 {

@@ -1,8 +1,8 @@
 //! Fault windows: when each fault was in force.
 
 use raftlab_node::chaos::{DiskFault, LinkFault};
+use raftlab_observe::Span;
 
-use super::clock::Span;
 use super::files::FaultLine;
 use super::read::Run;
 use crate::scenario::{Fault, Target};

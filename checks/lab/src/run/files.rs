@@ -4,9 +4,9 @@
 //! |---|---|
 //! | `run.json` | [`RunDocument`] |
 //! | `faults.jsonl` | [`FaultLine`] |
-//! | `events.jsonl` | [`EventLine`] |
-//! | `samples.jsonl` | [`Sample`](super::sample::Sample) |
-//! | `load.jsonl` | [`Second`] |
+//! | `events.jsonl` | [`EventLine`](raftlab_observe::EventLine) |
+//! | `samples.jsonl` | [`Sample`](raftlab_observe::Sample) |
+//! | `load.jsonl` | [`Second`](raftlab_observe::Second) |
 //! | `scenario.json` | [`ScenarioDocument`] |
 //!
 //! Fields keep their names, and new ones are optional, so that older directories can still be read.
@@ -18,12 +18,10 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
 use raftlab_check::failure::Failure;
-use raftlab_node::event::Event;
 use raftlab_units::micros;
 use serde::{Deserialize, Serialize};
 
 use super::clock::Moment;
-use super::sample::Role;
 use crate::scenario::Fault;
 
 /// File that exists if the recordings of a run were deleted. It has the reason.
@@ -170,35 +168,6 @@ pub struct FaultLine {
     pub incarnation: Option<u64>,
 }
 
-/// A line of `events.jsonl`: an event reported by a server.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct EventLine {
-    /// Time on the monotonic clock, in microseconds.
-    pub at_us: u64,
-    /// The event.
-    #[serde(flatten)]
-    pub event: Event,
-}
-
-/// A line of `load.jsonl`: the operations that clients finished in one second.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Second {
-    /// End of the second on the monotonic clock, in microseconds.
-    pub at_us: u64,
-    /// Operations that succeeded.
-    pub done: u64,
-    /// Operations that failed. They had no effect, and never will.
-    pub failed: u64,
-    /// Operations whose outcome the client does not know.
-    pub unknown: u64,
-    /// Median latency of successful operations in microseconds; 0 if there were none.
-    #[serde(default)]
-    pub p50_us: u64,
-    /// 99th percentile of the latency of successful operations in microseconds; 0 if there were none.
-    #[serde(default)]
-    pub p99_us: u64,
-}
-
 impl FaultLine {
     /// Creates the line of an injected fault. Its targets must be servers, not roles.
     pub fn new(moment: Moment, verb: &str, fault: Fault) -> FaultLine {
@@ -224,23 +193,6 @@ impl FaultLine {
         let fault = self.fault.as_ref().filter(|_| self.server.is_none());
         self.server.as_deref() == Some(server)
             || fault.is_some_and(|fault| fault.servers().iter().any(|named| named.to_string() == server))
-    }
-}
-
-impl EventLine {
-    /// Returns the new role, if this event is a change of role.
-    pub fn role(&self) -> Option<Role> {
-        self.event.role()
-    }
-
-    /// Returns whether the server starts an election because its leader asked it to.
-    pub fn is_transfer(&self) -> bool {
-        self.event.is_transfer()
-    }
-
-    /// Returns the leader, if the server learned in this event who leads.
-    pub fn leader(&self) -> Option<&str> {
-        self.event.leader()
     }
 }
 

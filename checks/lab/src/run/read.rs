@@ -10,12 +10,11 @@ use std::path::Path;
 
 use raftlab_check::failure::Failure;
 use raftlab_node::event::EventKind;
+use raftlab_observe::{EventLine, Sample, Second, seconds};
 use serde::de::{DeserializeOwned, IgnoredAny};
 
-use super::clock::seconds;
-use super::files::{EventLine, FaultLine, RunDocument, SCHEMA, ScenarioDocument, Second};
+use super::files::{FaultLine, RunDocument, SCHEMA, ScenarioDocument};
 use super::measured;
-use super::sample::Sample;
 use crate::cluster::load;
 use crate::scenario::{Command, Operate, Scenario, Violation};
 use raftlab_judge::history::{Action, History, HistoryError, Operation};

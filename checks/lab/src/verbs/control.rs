@@ -16,12 +16,12 @@ use raftlab_check::failure::Failure;
 use raftlab_check::verdict::exit;
 use raftlab_core::NodeId;
 use raftlab_node::chaos::FaultCount;
+use raftlab_observe::Second;
 use serde::{Deserialize, Serialize};
 use tokio::net::UnixListener;
 
 pub use self::server::{ControlContext, serve};
 use crate::play::end::Ended;
-use crate::run::files::Second;
 use crate::scenario::Command;
 
 /// Name of the socket in the run's directory.

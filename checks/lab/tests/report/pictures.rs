@@ -2,8 +2,9 @@
 
 use std::fs;
 
-use raftlab_lab::run::roles::{RoleInterval, State, Timeline, timelines};
-use raftlab_lab::run::sample::Role;
+use raftlab_lab::run::roles::timelines;
+use raftlab_observe::Role;
+use raftlab_observe::roles::{RoleInterval, State, Timeline};
 
 use super::runs::short;
 use super::scene::us;

@@ -22,6 +22,7 @@ use raftlab_node::api::{Member, Members, PeerStatus, Standing, StatusDocument};
 use raftlab_node::event::{Event, EventKind};
 use raftlab_node::peers::server_name;
 use raftlab_node::role::Role;
+use raftlab_observe::metrics::{self, Labels};
 use raftlab_units::micros;
 use rustix::process::Signal;
 use serde::Deserialize;
@@ -37,7 +38,6 @@ use super::{LOOKS_EVERY, Processes, Server, follow, outside, tied};
 use crate::cluster::lock::lock;
 use crate::cluster::recording::JOURNALS;
 use crate::run::clock::Moment;
-use crate::run::metrics::{self, Labels};
 use crate::scenario::{Expected, Injection, Proposal, Scenario};
 
 /// Time in which a server notices that the others have stopped.

@@ -19,6 +19,7 @@ use raftlab_node::chaos::ChaosRequest;
 use raftlab_node::peers::{Address, Peers};
 use raftlab_node::wal::segment_number;
 use raftlab_node::wire::Key;
+use raftlab_observe::metrics;
 use raftlab_server::program::Flags;
 
 use self::links::{Links, Way};
@@ -28,7 +29,6 @@ use super::{LOOKS_EVERY, Processes, Server, disks, outside};
 use crate::cluster::backend::Backend;
 use crate::cluster::lock::lock;
 use crate::cluster::recording::JOURNALS;
-use crate::run::metrics;
 use crate::scenario::{Injection, Proposal};
 
 /// Delay before reconnecting to a server whose event stream ended or could not be opened.

@@ -1,5 +1,6 @@
 //! Causes: slow and stalled disks.
 
+use raftlab_observe::{Second, Span};
 use raftlab_units::format::duration;
 
 use super::super::argument::Argument;
@@ -9,8 +10,6 @@ use super::super::leaders::Change;
 use super::super::logs::Kind;
 use super::super::systems::System;
 use super::super::weight::{DECISIVE, STRONG, WEAK};
-use crate::run::clock::Span;
-use crate::run::files::Second;
 
 /// Returns why a slow fsync matters: for etcd, the limit in its FAQ.
 fn limit(facts: &Facts) -> &'static str {

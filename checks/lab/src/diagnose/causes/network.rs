@@ -1,5 +1,6 @@
 //! Causes: the network.
 
+use raftlab_observe::{Role, Sample, Span};
 use raftlab_units::format::duration;
 
 use super::super::argument::Argument;
@@ -12,8 +13,6 @@ use super::super::replication::Backlog;
 use super::super::series::{Series, Then};
 use super::super::weight::{DECISIVE, STRONG, WEAK};
 use super::disks::slow_majority;
-use crate::run::clock::Span;
-use crate::run::sample::{Role, Sample};
 
 /// Share of lost datagrams, from 0 to 1, from which on a link counts as bad.
 const LOST: f64 = 0.05;

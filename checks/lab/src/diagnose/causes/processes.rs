@@ -1,5 +1,6 @@
 //! Causes: processes.
 
+use raftlab_observe::Span;
 use raftlab_units::format::duration;
 
 use super::super::argument::Argument;
@@ -8,7 +9,6 @@ use super::super::leaders::Change;
 use super::super::logs::Kind;
 use super::super::series::{Silence, Then};
 use super::super::weight::{DECISIVE, STRONG, WEAK};
-use crate::run::clock::Span;
 
 /// Collects evidence for and against this cause: a leader crashed. It stopped answering, and then a new process
 /// answered, or none.

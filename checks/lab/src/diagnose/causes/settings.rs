@@ -105,7 +105,7 @@ pub fn wrong_clock(facts: &Facts) -> Argument {
 pub fn overload(facts: &Facts) -> Argument {
     let mut argument = Argument::default();
     for own in &facts.series {
-        let grown = |read: fn(&crate::run::sample::Sample) -> Option<u64>| -> u64 {
+        let grown = |read: fn(&raftlab_observe::Sample) -> Option<u64>| -> u64 {
             own.pairs().filter_map(|(one, next)| delta(read(one), read(next))).sum()
         };
         let (refused, overflowed) = (grown(|sample| sample.rejected), grown(|sample| sample.overflowed));

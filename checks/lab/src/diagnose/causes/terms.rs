@@ -1,5 +1,6 @@
 //! Causes: terms.
 
+use raftlab_observe::Span;
 use raftlab_units::format::duration;
 
 use super::super::argument::Argument;
@@ -9,7 +10,6 @@ use super::super::logs::Kind;
 use super::super::network::Isolation;
 use super::super::weight::{DECISIVE, STRONG, WEAK};
 use super::network::{FLAPS, flaps};
-use crate::run::clock::Span;
 
 /// Collects evidence for and against this cause: a server rejoined with a higher term, and deposed a healthy leader.
 pub fn rejoin(facts: &Facts) -> Argument {

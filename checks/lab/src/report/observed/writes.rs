@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use raftlab_judge::history::LoggedWrite;
+use raftlab_observe::Role;
 
 use super::Logs;
 use crate::cluster::recording::SAMPLES_EVERY_US;
 use crate::run::disk_log::{DiskWrite, KeyWrite};
 use crate::run::read::Run;
-use crate::run::sample::Role;
 
 /// Returns the writes to `keys` that are or may be committed, in the order of the log.
 pub fn writes(run: &Run, logs: &Logs, keys: &BTreeSet<String>) -> Vec<LoggedWrite> {

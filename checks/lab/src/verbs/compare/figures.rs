@@ -5,11 +5,11 @@ use std::path::Path;
 
 use raftlab_judge::history::{History, Operation, Outcome};
 use raftlab_node::event::EventKind;
+use raftlab_observe::EventLine;
 use raftlab_units::format::{float, grouped};
 
 use crate::report::document::Document;
 use crate::report::micros;
-use crate::run::files::EventLine;
 
 /// Minimum difference between two numbers of operations that can matter.
 const OPERATIONS_MIN: u64 = 5;

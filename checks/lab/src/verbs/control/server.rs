@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use raftlab_check::failure::Failure;
 use raftlab_check::verdict::exit;
+use raftlab_observe::Second;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::{mpsc, watch};
@@ -14,7 +15,6 @@ use crate::cluster::Cluster;
 use crate::cluster::faults::{LEADS_WITHIN, resolve};
 use crate::play::end::Ended;
 use crate::play::{act, expect};
-use crate::run::files::Second;
 use crate::scenario::{Command, Load, Member, Target};
 
 /// Maximum length of a request in bytes.

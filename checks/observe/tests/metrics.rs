@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use raftlab_lab::run::metrics::{apart, fired, together, value};
+use raftlab_observe::metrics::{apart, fired, together, value};
 
 const PAGE: &str = "# HELP raftlab_term The term.\n# TYPE raftlab_term gauge\nraftlab_term 3\n\
     # TYPE raftlab_faults_fired counter\nraftlab_faults_fired_total{fault=\"link_cut\"} 12\n\

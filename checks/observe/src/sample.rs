@@ -1,4 +1,4 @@
-//! Status of a server at one moment, from `/status` and `/metrics`: a line of `samples.jsonl`.
+//! Status of a server at one moment, from `/status` and `/metrics`.
 //!
 //! It contains what a monitoring system would scrape, and nothing else.
 
@@ -8,7 +8,7 @@ use raftlab_node::api::{PeerStatus, StatusDocument};
 pub use raftlab_node::role::Role;
 use serde::{Deserialize, Serialize};
 
-use crate::run::metrics::Page;
+use crate::metrics::Page;
 
 macro_rules! sample {
     ($($(#[$says:meta])* $field:ident: $of:ty,)*) => {

@@ -1,0 +1,266 @@
+//! Timelines: role and term of each server over time, and the leader of each term.
+//!
+//! The role and term of a server come from two sources: its events, and samples of its status. An event has the exact
+//! time, but may be lost with the connection. A sample is never lost, but up to 200 ms late. So a sample counts if it
+//! shows a newer term, or if there was no event for a while.
+//!
+//! A run's report also knows from the injected faults when a process was down. A diagnosis does not: it has to infer
+//! outages from missing answers, and passes them as [`Observation::Lost`].
+
+use crate::{EventLine, Role, Sample, Span};
+
+/// Time after an event, in microseconds, during which a sample may still show the state before the event.
+const LATE_US: u64 = 500_000;
+/// Time after the end of a process, in microseconds. If the server answers later than that, it is running again, even
+/// if its start was not recorded.
+const RESTARTED_US: u64 = 1_000_000;
+
+/// State of a server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum State {
+    /// Unknown: the server has not been heard since its start, or since contact was lost.
+    Unheard,
+    /// The process does not run.
+    Down,
+    /// The process runs.
+    Up {
+        /// Role of the server.
+        role: Role,
+        /// Term of the server.
+        term: u64,
+    },
+}
+
+/// An interval in which a server kept its role and term.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RoleInterval {
+    /// The interval.
+    pub span: Span,
+    /// The state of the server.
+    pub state: State,
+}
+
+/// All states of one server, from the start of the run to its end.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Timeline {
+    /// Name of the server.
+    pub server: String,
+    /// Its states, without a gap.
+    pub intervals: Vec<RoleInterval>,
+    /// Times at which its process ended, in microseconds on the monotonic clock.
+    pub ends: Vec<u64>,
+    /// Times at which it was restarted, in microseconds on the monotonic clock.
+    pub starts: Vec<u64>,
+    /// Intervals in which it ran, but left at least two requests in a row unanswered.
+    pub silences: Vec<Span>,
+}
+
+/// A server's leadership of one term.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Leadership {
+    /// The leader.
+    pub server: String,
+    /// The term.
+    pub term: u64,
+    /// Interval from its election until it stepped down, ended, or could no longer be observed.
+    pub span: Span,
+}
+
+/// A piece of information about one server.
+#[derive(Clone, Copy, Debug)]
+pub enum Observation<'a> {
+    /// The process ended at this time.
+    Ended(u64),
+    /// The process was started at this time.
+    Started(u64),
+    /// Contact was lost at this time: nothing is known from here on, until the next event or sample.
+    Lost(u64),
+    /// The server reported an event.
+    Event(&'a EventLine),
+    /// Result of a status request. The server may not have answered.
+    Sample(&'a Sample),
+}
+
+impl Observation<'_> {
+    fn at_us(&self) -> u64 {
+        match self {
+            Observation::Ended(at_us) | Observation::Started(at_us) | Observation::Lost(at_us) => *at_us,
+            Observation::Event(event) => event.at_us,
+            Observation::Sample(sample) => sample.at_us,
+        }
+    }
+}
+
+/// Returns all leaderships, ordered by start.
+pub fn leaderships(timelines: &[Timeline]) -> Vec<Leadership> {
+    let mut all: Vec<Leadership> = Vec::new();
+    for Timeline { server, intervals, .. } in timelines {
+        for RoleInterval { span, state } in intervals {
+            let State::Up { role: Role::Leader, term } = *state else { continue };
+            match all.last_mut().filter(|last| (&last.server, last.term) == (server, term)) {
+                // Same leader and term after a gap in the observations: extend that leadership.
+                Some(last) => last.span.until_us = span.until_us,
+                None => all.push(Leadership { server: server.clone(), term, span: *span }),
+            }
+        }
+    }
+    all.sort_by_key(|leadership| (leadership.span.from_us, leadership.term));
+    all
+}
+
+/// Returns the leader at a moment. If there are two, the one of the higher term.
+pub fn leader_at(leaderships: &[Leadership], at_us: u64) -> Option<&Leadership> {
+    leaderships.iter().filter(|own| own.span.covers(at_us)).max_by_key(|own| own.term)
+}
+
+/// Returns the intervals without a leader, from the first leader on.
+pub fn leaderless(leaderships: &[Leadership], end_us: u64) -> Vec<Span> {
+    let mut gaps = Vec::new();
+    let Some(first) = leaderships.first() else { return gaps };
+    let mut led_until = first.span.until_us;
+    for span in
+        leaderships[1..].iter().map(|own| own.span).chain([Span { from_us: end_us, until_us: end_us }])
+    {
+        if span.from_us > led_until {
+            gaps.push(Span { from_us: led_until, until_us: span.from_us });
+        }
+        led_until = led_until.max(span.until_us);
+    }
+    gaps
+}
+
+impl Timeline {
+    /// Derives the states of a server from what was observed. Of several observations at one moment the last one
+    /// counts.
+    pub fn new(server: &str, span: Span, mut observations: Vec<Observation<'_>>) -> Timeline {
+        observations.sort_by_key(Observation::at_us);
+        let timeline = Timeline {
+            server: server.to_string(),
+            intervals: Vec::new(),
+            ends: Vec::new(),
+            starts: Vec::new(),
+            silences: Vec::new(),
+        };
+        let mut builder = Builder {
+            timeline,
+            state: State::Unheard,
+            since_us: span.from_us,
+            event_at_us: None,
+            silence: None,
+        };
+        for observation in observations {
+            builder.observe(observation);
+        }
+        builder.finish(span.until_us)
+    }
+
+    /// Returns the interval in which each incarnation ran. Incarnations that never answered are left out.
+    pub fn incarnations(&self) -> Vec<Span> {
+        let mut all: Vec<(Span, bool)> = Vec::new();
+        for RoleInterval { span, state } in self.intervals.iter().filter(|own| own.state != State::Down) {
+            let is_heard = *state != State::Unheard;
+            match all.last_mut() {
+                Some((last, was_heard))
+                    if last.until_us == span.from_us && !self.starts.contains(&last.until_us) =>
+                {
+                    last.until_us = span.until_us;
+                    *was_heard |= is_heard;
+                }
+                _ => all.push((*span, is_heard)),
+            }
+        }
+        all.into_iter().filter(|(_, is_heard)| *is_heard).map(|(span, _)| span).collect()
+    }
+}
+
+/// A timeline under construction.
+struct Builder {
+    timeline: Timeline,
+    state: State,
+    since_us: u64,
+    /// Time of the last change of role that was reported as an event.
+    event_at_us: Option<u64>,
+    /// Status requests in a row that the server has not answered: their interval, and their number.
+    silence: Option<(Span, usize)>,
+}
+
+impl Builder {
+    fn observe(&mut self, observation: Observation<'_>) {
+        match observation {
+            Observation::Ended(at_us) => {
+                self.timeline.ends.push(at_us);
+                self.end_silence();
+                self.change(at_us, State::Down);
+            }
+            Observation::Started(at_us) => {
+                if self.state == State::Down {
+                    self.timeline.starts.push(at_us);
+                }
+                self.change(at_us, State::Unheard);
+            }
+            Observation::Lost(at_us) => self.change(at_us, State::Unheard),
+            // Events from before a kill may arrive after it.
+            Observation::Event(_) if self.state == State::Down => {}
+            Observation::Event(event) => {
+                if let Some(role) = event.role() {
+                    self.event_at_us = Some(event.at_us);
+                    self.change(event.at_us, State::Up { role, term: event.event.term });
+                }
+            }
+            Observation::Sample(sample) => self.sample(sample),
+        }
+    }
+
+    fn sample(&mut self, sample: &Sample) {
+        let (Some(role), Some(term)) = (sample.role, sample.term) else {
+            if matches!(self.state, State::Up { .. }) {
+                let now = Span { from_us: sample.at_us, until_us: sample.at_us };
+                let (span, times) = self.silence.get_or_insert((now, 0));
+                span.until_us = sample.at_us;
+                *times += 1;
+            }
+            return;
+        };
+        self.end_silence();
+        let is_recent_event = self.event_at_us.is_some_and(|event| sample.at_us <= event + LATE_US);
+        let is_newer = match self.state {
+            State::Unheard => true,
+            State::Down => sample.at_us > self.since_us + RESTARTED_US,
+            State::Up { term: before, .. } => term > before || !is_recent_event,
+        };
+        if is_newer {
+            self.change(sample.at_us, State::Up { role, term });
+        }
+    }
+
+    fn change(&mut self, at_us: u64, state: State) {
+        if self.state != state {
+            let until_us = at_us.max(self.since_us);
+            self.close(until_us);
+            (self.state, self.since_us) = (state, until_us);
+        }
+    }
+
+    /// Adds the interval that ends now. An empty one counts only for a leader: it was elected, and then lost from view.
+    fn close(&mut self, until_us: u64) {
+        let is_leader = matches!(self.state, State::Up { role: Role::Leader, .. });
+        if until_us > self.since_us || is_leader {
+            let span = Span { from_us: self.since_us, until_us };
+            self.timeline.intervals.push(RoleInterval { span, state: self.state });
+        }
+    }
+
+    fn end_silence(&mut self) {
+        if let Some((span, times)) = self.silence.take()
+            && times > 1
+        {
+            self.timeline.silences.push(span);
+        }
+    }
+
+    fn finish(mut self, end_us: u64) -> Timeline {
+        self.end_silence();
+        self.close(end_us.max(self.since_us));
+        self.timeline
+    }
+}

@@ -1,0 +1,3 @@
+//! Tests of what monitoring sees.
+
+mod metrics;

@@ -6,15 +6,17 @@ mod search;
 
 use std::path::PathBuf;
 
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Args, Parser, Subcommand, ValueEnum};
+use raftlab_checker::catalogue::Tier;
+use raftlab_cli::Common;
 use raftlab_core::Features;
 use raftlab_model::{Bounds, Disk, FEATURES, NetworkKind};
+use raftlab_units::Failure;
 
 pub use self::cluster::ClusterArgs;
 pub use self::reads::{ReadArgs, ReadModeArg};
 pub use self::search::{EngineArgs, SearchArgs, Switch};
-use crate::catalogue::Tier;
-use crate::failure::Failure;
 
 /// Explores every reachable state of small Raft clusters, and prints the shortest execution that violates a property.
 ///
@@ -47,53 +49,6 @@ Exit codes:
   65  Invalid input file
   70  Bug in this program
   74  File or network error";
-
-/// Options of all commands.
-#[derive(Clone, Debug, Args)]
-pub struct Common {
-    /// Directory for reports and traces [default: a new directory in runs/]
-    #[arg(short, long, global = true, value_name = "DIR")]
-    pub out: Option<PathBuf>,
-    /// Output format
-    #[arg(short, long, global = true, value_enum, default_value_t)]
-    pub write_out: WriteOut,
-    /// Use of colors; `NO_COLOR` is respected
-    #[arg(long, global = true, value_enum, default_value_t)]
-    pub color: Color,
-    /// Print no progress on stderr
-    #[arg(short, long, global = true)]
-    pub quiet: bool,
-    /// Print tables of search levels and actions, and a log on stderr (`RUST_LOG` selects what is logged)
-    #[arg(short, long, global = true, action = clap::ArgAction::Count)]
-    pub verbose: u8,
-    /// Seed for random choices [default: random, and printed; 1 for simulated scenarios]
-    #[arg(long, global = true, value_name = "N")]
-    pub seed: Option<u64>,
-}
-
-/// Output format on stdout.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-pub enum WriteOut {
-    /// One line per result.
-    Simple,
-    /// Text and tables for people.
-    #[default]
-    Table,
-    /// One JSON document.
-    Json,
-}
-
-/// Use of colors.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-pub enum Color {
-    /// Use colors only on a terminal.
-    #[default]
-    Auto,
-    /// Always use colors.
-    Always,
-    /// Never use colors.
-    Never,
-}
 
 /// The commands of `check`.
 #[derive(Debug, Subcommand)]
@@ -145,7 +100,7 @@ pub struct BoundsArgs {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=9))]
     pub servers: Option<u64>,
     /// Number of servers that are voters at the start; the others can join later
-    #[arg(long, alias = "founders", value_name = "N", value_parser = clap::value_parser!(u64).range(1..=9))]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=9))]
     pub initial_voters: Option<u64>,
     /// Highest term; a server in this term starts no other election
     #[arg(long, value_name = "N")]
@@ -241,7 +196,7 @@ pub struct RunArgs {
     /// Name of a check, or `all`
     pub check: String,
     /// Size of the clusters and bounds to explore
-    #[arg(long, value_enum, default_value_t)]
+    #[arg(long, value_parser = one_of(TIERS), default_value = "quick")]
     pub tier: Tier,
     /// Explore only this one of the check's worlds (clusters with bounds), counted from 1
     #[arg(long, value_name = "N")]
@@ -472,6 +427,18 @@ impl FeatureArgs {
             flags + " --" + name + if given == Switch::On { "" } else { "=off" }
         })
     }
+}
+
+const TIERS: &[(&str, Tier, &str)] =
+    &[("quick", Tier::Quick, "Seconds for each world"), ("deep", Tier::Deep, "Minutes for each world")];
+
+/// Returns a parser for a flag with few values. Each choice is a name, its value, and its help text.
+fn one_of<T: Copy + Send + Sync>(
+    choices: &'static [(&'static str, T, &'static str)],
+) -> impl TypedValueParser<Value = T> {
+    let names = choices.iter().map(|(name, _, help)| PossibleValue::new(name).help(help));
+    let value = |typed: String| choices.iter().find(|(name, ..)| *name == typed).map(|(_, value, _)| *value);
+    PossibleValuesParser::new(names).try_map(move |typed| value(typed).ok_or("unknown value"))
 }
 
 fn flag(name: &str, value: Option<impl std::fmt::Display>) -> String {

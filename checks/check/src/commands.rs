@@ -11,13 +11,14 @@ use std::collections::hash_map::RandomState;
 use std::hash::{BuildHasher, Hasher};
 
 use clap::CommandFactory;
+use raftlab_checker::catalogue::{self, CHECKS, Check};
+use raftlab_checker::gallery::{self, Counterexample};
+use raftlab_cli::Common;
+use raftlab_cli::console::Console;
+use raftlab_units::Failure;
+use raftlab_units::suggest;
 
-use crate::catalogue::{self, CHECKS, Check};
-use crate::cli::{Cli, Command, Common};
-use crate::console::Console;
-use crate::failure::Failure;
-use crate::gallery::{self, Counterexample};
-use crate::nearest;
+use crate::cli::{Cli, Command};
 
 /// Runs the command from the command line, and returns the exit code.
 ///
@@ -52,7 +53,7 @@ fn man() -> Result<u8, Failure> {
 /// Returns the check with this name.
 fn check(name: &str) -> Result<&'static Check, Failure> {
     catalogue::named(name)
-        .ok_or_else(|| Failure::usage(nearest::unknown("check", name, CHECKS.iter().map(|check| check.name))))
+        .ok_or_else(|| Failure::usage(suggest::unknown("check", name, CHECKS.iter().map(|check| check.name))))
 }
 
 /// Returns the counterexample for the rule or known bug called `name`.
@@ -63,9 +64,14 @@ fn rule(name: &str) -> Result<&'static Counterexample, Failure> {
         let unreachable = gallery::UNREACHABLE.iter().find(|row| row.bug == name);
         Failure::usage(match unreachable {
             Some(row) => format!("there is no counterexample for `{name}`. {}", row.reason),
-            None => nearest::unknown("rule", name, names.iter().copied()),
+            None => suggest::unknown("rule", name, names.iter().copied()),
         })
     })
+}
+
+/// Converts an error that only a bug in this program can cause.
+fn bug(error: impl std::fmt::Display) -> Failure {
+    Failure::internal(error.to_string())
 }
 
 /// Returns the seed from the command line, or a random one.

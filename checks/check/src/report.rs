@@ -4,13 +4,13 @@ mod reach;
 
 use std::fmt::Write as _;
 
+use raftlab_checker::memory;
+use raftlab_checker::search::{Coverage, Engine, Level, Limit, Outcome, Plan, Progress};
+use raftlab_cli::console::{self, Console, fit, wrap_list, wrap_words};
 use raftlab_model::{Bounds, Check, NO_GROWTH};
 use raftlab_units::format::{grouped, size};
+use raftlab_viewer::Verdict;
 use serde::Serialize;
-
-use crate::console::{self, Console, fit, wrap_list, wrap_words};
-use crate::search::{Coverage, Engine, Level, Limit, Outcome, Plan};
-use crate::verdict::Verdict;
 
 pub use self::reach::{ProcessesReport, SpilledReport};
 
@@ -350,6 +350,20 @@ impl LevelReport {
         let Level { depth, states, generated } = *level;
         LevelReport { depth, states, generated }
     }
+}
+
+/// Describes the progress: states, rate, depth, memory, and the share of duplicates.
+pub fn describe(progress: &Progress) -> String {
+    // Both counters change while they are read, so there can be more new states than generated ones.
+    let fresh = progress.states.min(progress.generated);
+    let duplicates = 100 - 100 * fresh / progress.generated.max(1);
+    format!(
+        "{} states · {}/s · depth {} · {} · {duplicates} % duplicates",
+        grouped(progress.states),
+        grouped(progress.rate()),
+        progress.depth,
+        size(progress.table_bytes.unwrap_or_else(memory::current)),
+    )
 }
 
 /// Returns the colored symbol of a verdict: `✔`, `…` or `✗`.

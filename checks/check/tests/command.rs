@@ -5,8 +5,8 @@ use std::net::TcpListener;
 use std::path::PathBuf;
 use std::process::{Command, Output, Stdio};
 
-use raftlab_check::catalogue::CHECKS;
-use raftlab_check::gallery;
+use raftlab_checker::catalogue::CHECKS;
+use raftlab_checker::gallery;
 
 /// Creates a directory for a test.
 fn scratch(name: &str) -> PathBuf {

@@ -1,17 +1,8 @@
 //! The integration tests of `check`.
 
-mod catalogue;
 mod command;
-mod console;
-mod engines;
-mod fuzz;
-mod gallery;
 mod readme;
-mod reads;
-mod render;
-#[path = "../../../model/raft/tests/share.rs"]
-mod share;
-mod shrink;
+mod report;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

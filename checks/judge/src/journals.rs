@@ -49,10 +49,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::Instant;
 
-use raftlab_check::failure::Failure;
 use raftlab_core::{NodeId, Rule};
 use raftlab_model::{Server, Weakening};
 use raftlab_node::journal::Record;
+use raftlab_units::Failure;
 
 pub use self::events::{Events, make_story_readable};
 pub use self::figures::{Commit, Figures, ServerFigures};

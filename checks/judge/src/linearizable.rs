@@ -60,7 +60,7 @@ mod sources;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use raftlab_check::verdict::exit;
+use raftlab_units::exit;
 use rayon::prelude::*;
 
 pub use self::evidence::Evidence;

@@ -26,10 +26,9 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use raftlab_check::failure::Failure;
-use raftlab_check::verdict::exit;
 use raftlab_core::NodeId;
 use raftlab_sim::JoinMode;
+use raftlab_units::{Failure, exit};
 
 use self::backend::{Backend, join_all};
 use self::lock::lock;

@@ -56,10 +56,9 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
-use raftlab_check::cli::{Common, WriteOut};
-use raftlab_check::console::{Console, fit};
-use raftlab_check::failure::Failure;
-use raftlab_check::verdict::exit;
+use raftlab_cli::console::{Console, fit};
+use raftlab_cli::{Common, WriteOut};
+use raftlab_units::{Failure, exit};
 
 use self::argument::{Argued, Cause, NAMED};
 use self::facts::Facts;

@@ -5,7 +5,7 @@ pub mod end;
 pub mod expect;
 pub mod members;
 
-use raftlab_check::failure::Failure;
+use raftlab_units::Failure;
 
 use crate::cluster::Cluster;
 use crate::run::files::Outcome;

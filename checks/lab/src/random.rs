@@ -16,11 +16,11 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use raftlab_check::cli::Common;
-use raftlab_check::console::{Console, fit, wrap_list, wrap_words};
-use raftlab_check::failure::Failure;
-use raftlab_check::verdict::{Verdict, exit};
+use raftlab_cli::Common;
+use raftlab_cli::console::{Console, fit, wrap_list, wrap_words};
 use raftlab_units::format::grouped;
+use raftlab_units::{Failure, exit};
+use raftlab_viewer::Verdict;
 use rayon::prelude::*;
 
 use self::judge::Finding;

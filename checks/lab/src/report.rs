@@ -37,12 +37,12 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use raftlab_check::failure::Failure;
-use raftlab_check::stream::Stream;
-use raftlab_check::verdict::Verdict;
-use raftlab_check::viewer;
 use raftlab_node::chaos::FaultCount;
+use raftlab_units::Failure;
 use raftlab_units::format::duration;
+use raftlab_viewer as viewer;
+use raftlab_viewer::Verdict;
+use raftlab_viewer::stream::Stream;
 
 use crate::run;
 use raftlab_judge::history::{LoggedWrite, Operation};

@@ -7,9 +7,9 @@ pub mod library {
     use std::io::ErrorKind;
     use std::path::Path;
 
-    use raftlab_check::failure::Failure;
     use raftlab_scenario::Scenario;
     pub use raftlab_scenario::library::{SCENARIOS, built_in};
+    use raftlab_units::Failure;
     use raftlab_units::suggest::unknown;
 
     /// Returns the built-in scenario with this name, or parses the file.

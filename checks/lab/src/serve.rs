@@ -35,11 +35,11 @@ use axum::middleware;
 use axum::response::{Html, IntoResponse, Response};
 use axum::routing::{get, post};
 use clap::Args;
-use raftlab_check::console::Console;
-use raftlab_check::failure::Failure;
-use raftlab_check::stream::Stream;
-use raftlab_check::viewer;
+use raftlab_cli::console::Console;
 use raftlab_server::http::guard::{self, Access};
+use raftlab_units::Failure;
+use raftlab_viewer as viewer;
+use raftlab_viewer::stream::Stream;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Semaphore;
 

@@ -28,10 +28,9 @@ mod start;
 pub mod supervise;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
-use raftlab_check::cli::Common;
-use raftlab_check::console::{self, Console};
-use raftlab_check::failure::Failure;
-use raftlab_check::verdict::exit;
+use raftlab_cli::Common;
+use raftlab_cli::console::{self, Console};
+use raftlab_units::{Failure, exit};
 
 use self::assignment::AssignmentArgs;
 use self::clean::CleanArgs;

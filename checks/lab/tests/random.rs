@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use raftlab_check::verdict::exit;
 use raftlab_core::Rule;
 use raftlab_judge::history::{Action, Operation, Outcome as Response};
 use raftlab_lab::random::judge::{check_history, run};
@@ -13,6 +12,7 @@ use raftlab_lab::random::shrink::shrink;
 use raftlab_lab::scenario::{DataFault, Scenario};
 use raftlab_model::{HostBug, Weakening};
 use raftlab_node::wal::Damage;
+use raftlab_units::exit;
 
 fn outcome(operations: Vec<Operation>) -> Outcome {
     Outcome {

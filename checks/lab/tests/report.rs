@@ -10,11 +10,11 @@ mod verdicts;
 use std::fs;
 use std::path::Path;
 
-use raftlab_check::stream::Stream;
-use raftlab_check::verdict::Verdict;
 use raftlab_judge::journals::{Events, Figures};
 use raftlab_lab::report::{Judged, Judgements, Linearizability, LiveVerdict, Reason, Validation, write};
 use raftlab_node::chaos::FaultCount;
+use raftlab_viewer::Verdict;
+use raftlab_viewer::stream::Stream;
 use serde_json::Value;
 
 /// Returns the results of the other checks for a good run.

@@ -1,6 +1,6 @@
 //! The server of the web lab. `checks/lab/browser` tests its pages.
 
-use raftlab_check::gallery;
+use raftlab_checker::gallery;
 use raftlab_lab::scenario::{Command, Scenario};
 use raftlab_lab::serve::catalogue::catalogue;
 use raftlab_lab::serve::search::{counterexample, follow, from};

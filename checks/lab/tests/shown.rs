@@ -3,9 +3,9 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use raftlab_check::catalogue::CHECKS;
-use raftlab_check::gallery;
-use raftlab_check::trace::Trace;
+use raftlab_checker::catalogue::CHECKS;
+use raftlab_checker::gallery;
+use raftlab_checker::trace::Trace;
 use raftlab_core::Rule;
 use raftlab_lab::scenario::library::SCENARIOS;
 use raftlab_model::Property;

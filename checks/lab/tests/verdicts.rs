@@ -44,7 +44,7 @@ fn an_expected_violation_is_never_called_verified() {
         assert_eq!(verdict(&dir), ("VIOLATED, as expected".into(), Some(0)));
         let page = raftlab_lab::report::story(&dir).unwrap();
         assert!(page.events.iter().any(|event| event.violation.is_some()));
-        assert_eq!(page.verdict.unwrap().name, "VIOLATED, as expected");
+        assert_eq!(page.verdict.unwrap().name, raftlab_viewer::Verdict::ViolatedAsExpected);
         assert_eq!(json(&dir, "scenario.json")["verdict"], "VIOLATED, as expected");
     }
 }

@@ -1,11 +1,15 @@
 //! Durations and numbers, as people write and read them. All programs parse and [format](mod@format) them in the same way.
-//! They also share the defences against [`untrusted`] input.
+//! They also share the defences against [`untrusted`] input, suggestions for mistyped names ([`suggest`]), and errors with
+//! an exit code ([`Failure`]).
 
+mod failure;
 pub mod format;
 pub mod suggest;
 pub mod untrusted;
 
 use std::time::Duration;
+
+pub use self::failure::{Failure, exit};
 
 /// Longest duration allowed in a flag, a scenario or a fault. It is longer than any run, and cannot overflow a clock.
 pub const DURATION_MAX: Duration = Duration::from_secs(24 * 3600);

@@ -1,6 +1,6 @@
 //! The path to a discovery as a stream of events, which the viewer in the browser plays.
 
-use raftlab_viewer::stream::{Event, Kind, Mark, Message, SCHEMA, Stream, Verdict, Violation};
+use raftlab_viewer::stream::{Badge, Event, Kind, Mark, Message, SCHEMA, Stream, Violation};
 use stateright::actor::{ActorModelAction, Envelope, Id};
 
 use crate::global::actor_index;
@@ -52,7 +52,7 @@ impl<S: System> Discovery<S> {
             ],
             verdict: self
                 .is_violation
-                .then(|| Verdict { name: "VIOLATED".to_string(), text: self.property.to_string() }),
+                .then(|| Badge { name: raftlab_viewer::Verdict::Violated, text: self.property.to_string() }),
             servers: (0..replay.locals.len()).map(name).collect(),
             initial,
             in_flight,

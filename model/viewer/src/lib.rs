@@ -6,13 +6,16 @@
 //! its page imports `mount` from `main.js`. [`page`] joins them in one file instead, because browsers load no modules
 //! from files. For that, every import is on one line, and top-level names differ between modules.
 
+pub mod overview;
 pub mod stream;
+mod verdict;
 
 #[cfg(doctest)]
 #[doc = include_str!("../README.md")]
 struct Readme;
 
 use crate::stream::Stream;
+pub use crate::verdict::Verdict;
 
 /// Maximum size of the page of a model execution, in bytes, so that it can be mailed. Only tests check it.
 pub const BYTES_MAX: usize = 2_000_000;

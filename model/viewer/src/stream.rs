@@ -10,6 +10,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::Verdict;
+
 /// Name and version of the format.
 pub const SCHEMA: &str = "raftlab-events/1";
 
@@ -28,7 +30,7 @@ pub struct Stream {
     pub about: String,
     /// Verdict, if there is one yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub verdict: Option<Verdict>,
+    pub verdict: Option<Badge>,
     /// Unit of all times.
     #[serde(default)]
     pub unit: Unit,
@@ -58,11 +60,11 @@ pub struct Stream {
     pub details: Vec<Detail>,
 }
 
-/// Result that is shown above everything else.
+/// The verdict as it is shown above everything else.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Verdict {
-    /// `VERIFIED`, `VIOLATED`, `UNEXPECTED`, and so on.
-    pub name: String,
+pub struct Badge {
+    /// Verdict.
+    pub name: Verdict,
     /// Explanation in a few words.
     pub text: String,
 }

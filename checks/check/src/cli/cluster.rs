@@ -4,9 +4,9 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use raftlab_explorer::Cluster;
+use raftlab_units::Failure;
 
 use super::flag;
-use crate::failure::Failure;
 
 /// Processes that share one search.
 #[derive(Clone, Debug, Default, Args)]

@@ -4,12 +4,12 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
+use raftlab_checker::memory;
+use raftlab_checker::search::{Engine, Plan};
 use raftlab_explorer::Mode;
+use raftlab_units::Failure;
 
-use super::{ClusterArgs, bytes, flag};
-use crate::failure::Failure;
-use crate::memory;
-use crate::search::{Engine, Plan};
+use super::{ClusterArgs, bytes, flag, one_of};
 
 /// On or off.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -20,16 +20,27 @@ pub enum Switch {
     Off,
 }
 
+const ENGINES: &[(&str, Engine, &str)] = &[
+    ("explorer", Engine::Explorer, "Breadth first, on all cores. Always finds the shortest counterexample"),
+    (
+        "stateright-bfs",
+        Engine::StaterightBfs,
+        "Breadth first. Finds the shortest counterexample with one thread",
+    ),
+    ("stateright-dfs", Engine::StaterightDfs, "Depth first"),
+    ("stateright-simulation", Engine::StaterightSimulation, "Random walks; prefer `check random`"),
+];
+
 /// Options of a search.
 #[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Search")]
 pub struct SearchArgs {
     /// Search engine
-    #[arg(long, value_enum, default_value_t)]
+    #[arg(long, value_parser = one_of(ENGINES), default_value = "explorer")]
     pub engine: Engine,
     /// Number of threads [default: all cores, or 1 for stateright's engines, which may miss the shortest counterexample
     /// with more]
-    #[arg(long, visible_alias = "workers", value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024))]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024))]
     pub threads: Option<u16>,
     /// Stop at this many steps from the initial state
     #[arg(long, value_name = "N")]

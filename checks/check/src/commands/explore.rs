@@ -8,18 +8,18 @@ use std::net::ToSocketAddrs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use raftlab_checker::catalogue::Tier;
+use raftlab_checker::memory;
+use raftlab_checker::render::{Options, svg};
+use raftlab_checker::story::Story;
+use raftlab_checker::trace::Trace;
+use raftlab_cli::console::Console;
 use raftlab_model::{Pictures, Property, RaftModel, Setup};
+use raftlab_units::Failure;
 use stateright::Model;
 
 pub use self::server::{Explorer, Limits};
-use crate::catalogue::Tier;
 use crate::cli::ExploreArgs;
-use crate::console::Console;
-use crate::failure::Failure;
-use crate::memory;
-use crate::render::{Options, svg};
-use crate::story::Story;
-use crate::trace::Trace;
 
 /// Starts the web server, which runs until the process ends.
 ///
@@ -43,7 +43,7 @@ pub fn explore(args: &ExploreArgs, console: &Console) -> Result<u8, Failure> {
     console.print(&format!("open    http://{}/#/steps{path}\n", explorer.address()));
     console.note("Press Ctrl-C to stop");
     // The Explorer never returns. With this flag already set, Ctrl-C ends the program.
-    crate::search::INTERRUPTED.store(true, std::sync::atomic::Ordering::Relaxed);
+    raftlab_checker::search::INTERRUPTED.store(true, std::sync::atomic::Ordering::Relaxed);
     // A browser lets a page in the background ask for the status only once a minute.
     let absence = Duration::from_secs(150);
     explorer.serve(

@@ -1,14 +1,15 @@
 //! `check list`: lists the checks, rules, properties and witnesses.
 
 use comfy_table::{ColumnConstraint, Table, Width, presets};
+use raftlab_checker::catalogue::{CHECKS, Check, Scope};
+use raftlab_checker::gallery;
+use raftlab_cli::console::{self, Console, text_width};
+use raftlab_cli::{Common, WriteOut};
 use raftlab_model::{Property, WITNESSES};
+use raftlab_units::Failure;
 use serde_json::{Value, json};
 
-use crate::catalogue::{CHECKS, Check, Scope};
-use crate::cli::{Common, Listed, WriteOut};
-use crate::console::{self, Console, text_width};
-use crate::failure::Failure;
-use crate::gallery;
+use crate::cli::Listed;
 
 /// Minimum width for all columns of a list. In a narrower terminal, the last one is left out.
 const WIDTH_FOR_ALL: usize = 100;

@@ -3,23 +3,25 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
+use raftlab_checker::catalogue::Check;
+use raftlab_checker::gallery::Counterexample;
+use raftlab_checker::render::{Options, text};
+use raftlab_checker::search::{INTERRUPTED, Progress, Violation};
+use raftlab_checker::trace::Trace;
+use raftlab_checker::walk::{self, Walk};
+use raftlab_cli::console::{Console, fit, text_width, wrap_list};
+use raftlab_cli::rundir::RunDir;
+use raftlab_cli::{Common, WriteOut};
 use raftlab_model::{RaftModel, Setup};
+use raftlab_units::Failure;
+use raftlab_units::exit;
 use raftlab_units::format::grouped;
+use raftlab_viewer::Verdict;
 use rayon::prelude::*;
 use serde::Serialize;
 
-use crate::catalogue::Check;
-use crate::cli::{Common, RandomArgs, WriteOut};
-use crate::console::{Console, fit, text_width, wrap_list};
-use crate::failure::Failure;
-use crate::gallery::Counterexample;
-use crate::render::{Options, text};
-use crate::report::paint;
-use crate::rundir::RunDir;
-use crate::search::{INTERRUPTED, Progress, Violation};
-use crate::trace::Trace;
-use crate::verdict::{Verdict, exit};
-use crate::walk::{self, Walk};
+use crate::cli::RandomArgs;
+use crate::report::{describe, paint};
 
 /// Report of `check random` as JSON.
 #[derive(Debug, Serialize)]
@@ -80,7 +82,7 @@ pub fn random(args: &RandomArgs, common: &Common, console: &Console) -> Result<u
     let rerun = rerun(args, seed);
     let mut path = None;
     if let Some(violation) = &violation {
-        let trace = Trace::of_walk(rule, violation, &model.setup().bounds, &rerun)?;
+        let trace = Trace::of_walk(rule, violation, &model.setup().bounds, &rerun).map_err(super::bug)?;
         path = Some(dir.write(&format!("{}.trace", check.name), &trace.to_string())?.display().to_string());
         if common.write_out == WriteOut::Table {
             let options = Options {
@@ -164,7 +166,7 @@ fn walk_all(
     console: &Console,
     start: Instant,
 ) -> Option<Walk> {
-    let line = console.line("random", true);
+    let line = console.line("random");
     let (shard, shards) = args.shard;
     let numbers = (0..args.runs).filter(|number| number % shards == shard - 1).collect::<Vec<_>>();
     numbers
@@ -178,7 +180,9 @@ fn walk_all(
             counts.walks.fetch_add(1, Ordering::Relaxed);
             let depth = model.counters().depth();
             let elapsed = start.elapsed();
-            line.update(&Progress { states: steps, generated: steps, depth, elapsed, ..Progress::default() });
+            line.update(|| {
+                describe(&Progress { states: steps, generated: steps, depth, elapsed, ..Progress::default() })
+            });
             Some(walk)
         })
         .find_first(|walk| walk.violated.is_some())

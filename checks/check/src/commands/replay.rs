@@ -4,20 +4,22 @@ use std::fs;
 use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
+use raftlab_checker::gallery;
+use raftlab_checker::render::{self, Format, Headline, Options};
+use raftlab_checker::story::Story;
+use raftlab_checker::stream::{Badge, Detail};
+use raftlab_checker::trace::{Trace, TraceError};
+use raftlab_checker::walk::Rng;
+use raftlab_cli::console::{Console, text_width};
+use raftlab_cli::{Common, WriteOut};
 use raftlab_core::{Body, NodeId};
 use raftlab_model::{Action, RaftModel};
+use raftlab_units::Failure;
+use raftlab_units::exit;
+use raftlab_viewer::Verdict;
 use serde::Serialize;
 
-use crate::cli::{Common, FormatArgs, ReplayArgs, WriteOut};
-use crate::console::{Console, text_width};
-use crate::failure::Failure;
-use crate::gallery;
-use crate::render::{self, Format, Headline, Options};
-use crate::story::Story;
-use crate::stream::{Detail, Verdict};
-use crate::trace::{Trace, TraceError};
-use crate::verdict::{self, exit};
-use crate::walk::Rng;
+use crate::cli::{FormatArgs, ReplayArgs};
 
 /// Report of `check replay` as JSON.
 #[derive(Debug, Serialize)]
@@ -123,7 +125,7 @@ fn options(args: &ReplayArgs, trace: &Trace, why: String) -> Result<Options, Fai
     let hide = args.hide.iter().map(|name| server_named(name)).collect::<Result<_, _>>()?;
     if let Some(kind) = args.only.iter().find(|kind| !Body::NAMES.contains(&kind.as_str())) {
         let kinds = Body::NAMES.iter().copied();
-        return Err(Failure::usage(crate::nearest::unknown("kind of message", kind, kinds)));
+        return Err(Failure::usage(raftlab_units::suggest::unknown("kind of message", kind, kinds)));
     }
     Ok(Options {
         title: trace.title.clone(),
@@ -153,13 +155,13 @@ fn headline(trace: &Trace) -> Headline {
             let with = states.and_then(|states| states.split(' ').next());
             let with =
                 with.map_or(String::new(), |states| format!("; with it, it holds in all {states} states"));
-            (verdict::Verdict::ViolatedAsExpected, vec![rule, format!("{without}{with}.")])
+            (Verdict::ViolatedAsExpected, vec![rule, format!("{without}{with}.")])
         }
-        None => (verdict::Verdict::Violated, vec![format!("{}.", trace.why)]),
+        None => (Verdict::Violated, vec![format!("{}.", trace.why)]),
     };
     let facts = trace.facts.iter().map(|(key, value)| format!("{key:9} {value}")).collect();
     Headline {
-        verdict: Some(Verdict { name: name.to_string(), text: property.to_string() }),
+        verdict: Some(Badge { name, text: property.to_string() }),
         summary: [trace.title.clone()].into_iter().chain(summary).collect(),
         property: property.to_string(),
         details: vec![Detail { title: "About this trace".to_string(), lines: facts }],

@@ -5,21 +5,22 @@ use std::path::Path;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
+use raftlab_checker::catalogue::{CHECKS, Check, Scope, Tier};
+use raftlab_checker::render::{Options, events};
+use raftlab_checker::search::{Engine, INTERRUPTED, Plan, Progress, SearchError, search};
+use raftlab_checker::trace::{self, Trace};
+use raftlab_cli::console::{Console, fit};
+use raftlab_cli::rundir::RunDir;
+use raftlab_cli::{Common, WriteOut};
 use raftlab_model::{Bounds, Setup};
+use raftlab_units::Failure;
 use raftlab_units::format::{float, grouped};
+use raftlab_viewer::Verdict;
+use raftlab_viewer::overview::{self, Part};
 use rayon::prelude::*;
 
-use crate::catalogue::{CHECKS, Check, Scope, Tier};
-use crate::cli::{BoundsArgs, Common, RunArgs, SearchArgs, WriteOut};
-use crate::console::{Console, fit};
-use crate::failure::Failure;
-use crate::overview::{self, Part};
-use crate::render::{Options, events};
-use crate::report::{CheckReport, SuiteReport, mark};
-use crate::rundir::RunDir;
-use crate::search::{Engine, INTERRUPTED, Plan, SearchError, search};
-use crate::trace::{self, Trace};
-use crate::verdict::Verdict;
+use crate::cli::{BoundsArgs, RunArgs, SearchArgs};
+use crate::report::{CheckReport, SuiteReport, describe, mark};
 
 /// One world to explore.
 struct Task {
@@ -263,8 +264,13 @@ fn explore_one(
     let is_silent = is_brief && INTERRUPTED.load(Ordering::Relaxed);
     let (witnesses, liveness) = (task.scope.witnesses(), task.scope.liveness());
     let setup = Setup { witnesses, liveness, ..Setup::new(task.bounds.clone()) };
-    let line = console.line(label, common.verbose > 0 || !is_brief);
-    let outcome = search(task.check.name, setup, plan, &|progress| line.update(progress));
+    let line = console.line(label);
+    let show = |progress: &Progress| {
+        line.update(|| {
+            if is_brief { format!("· {} states", grouped(progress.states)) } else { describe(progress) }
+        });
+    };
+    let outcome = search(task.check.name, setup, plan, &show);
     drop(line);
     if let Some(failure) = outcome.as_ref().err().and_then(|error| of_the_system(error, plan)) {
         return Err(failure);
@@ -281,7 +287,8 @@ fn explore_one(
         }
     };
     if let Some(violation) = outcome.as_ref().ok().and_then(|outcome| outcome.violation.as_ref()) {
-        let trace = Trace::of_walk(trace::NO_RULE, violation, &task.bounds, &task.rerun)?;
+        let trace =
+            Trace::of_walk(trace::NO_RULE, violation, &task.bounds, &task.rerun).map_err(super::bug)?;
         let name = format!("{}-{}", task.check.name, task.world);
         let path = dir.write(&format!("{name}.trace"), &trace.to_string())?;
         let options = Options {

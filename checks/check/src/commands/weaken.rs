@@ -6,21 +6,22 @@
 use std::collections::BTreeMap;
 use std::fs;
 
+use raftlab_checker::gallery::{self, Counterexample};
+use raftlab_checker::render::{self, Options};
+use raftlab_checker::search::{Outcome, Plan, Violation, search};
+use raftlab_checker::trace::{Finding, NO_RULE, Trace};
+use raftlab_cli::console::{Console, text_width};
+use raftlab_cli::rundir::{self, RunDir};
+use raftlab_cli::{Common, WriteOut};
 use raftlab_model::Setup;
+use raftlab_units::Failure;
 use raftlab_units::format::grouped;
+use raftlab_viewer::Verdict;
 use rayon::prelude::*;
 use serde::Serialize;
 
-use crate::cli::{Common, WeakenArgs, WriteOut};
-use crate::console::{Console, text_width};
-use crate::failure::Failure;
-use crate::gallery::{self, Counterexample};
-use crate::index;
-use crate::render::{self, Options};
-use crate::rundir::{self, RunDir};
-use crate::search::{Outcome, Plan, Violation, search};
-use crate::trace::{Finding, NO_RULE, Trace};
-use crate::verdict::Verdict;
+use crate::cli::WeakenArgs;
+use crate::report::describe;
 
 /// Report of `check weaken` as JSON.
 #[derive(Debug, Serialize)]
@@ -56,6 +57,9 @@ struct RuleReport {
     /// The execution as text, for people.
     #[serde(skip)]
     drawing: Option<String>,
+    /// Text of the trace.
+    #[serde(skip)]
+    text: String,
 }
 
 /// Disables the given rule, and shows what breaks. With `all`, does this for every rule separately.
@@ -77,7 +81,9 @@ pub fn weaken(args: &WeakenArgs, common: &Common, console: &Console) -> Result<u
     let rules = rules.into_iter().collect::<Result<Vec<_>, _>>()?;
     let verdict = rules.iter().fold(Verdict::Verified, |worst, rule| worst.worse(rule.verdict));
     if args.write && verdict == Verdict::ViolatedAsExpected {
-        index::write(&args.gallery)?;
+        let updated: Vec<_> = rules.iter().map(|rule| rule.text.as_str()).collect();
+        let path = args.gallery.join("README.md");
+        fs::write(&path, gallery::index(&updated)).map_err(|error| Failure::at(&path, &error))?;
     } else if args.write {
         console.note(
             "the index of the gallery was not updated, because not every rule was shown to be necessary",
@@ -132,8 +138,8 @@ fn key(setup: &Setup) -> String {
 }
 
 fn searched(name: &str, setup: Setup, plan: &Plan, console: &Console) -> Result<Outcome, Failure> {
-    let line = console.line(name, true);
-    Ok(search(name, setup, plan, &|progress| line.update(progress))?)
+    let line = console.line(name);
+    search(name, setup, plan, &|progress| line.update(|| describe(progress))).map_err(super::bug)
 }
 
 /// Everything needed to examine a rule.
@@ -153,12 +159,9 @@ impl Experiment<'_> {
         let without_rule = searched(counterexample.name, counterexample.setup(), &self.plan, self.console)?;
         if let Some(violation) = &with_rule.violation {
             let bounds = counterexample.with_rule().bounds;
-            let trace = Trace::of_walk(
-                NO_RULE,
-                violation,
-                &bounds,
-                &format!("check weaken {}", counterexample.name),
-            )?;
+            let trace =
+                Trace::of_walk(NO_RULE, violation, &bounds, &format!("check weaken {}", counterexample.name))
+                    .map_err(super::bug)?;
             let path =
                 self.dir.write(&format!("{}-rule-on.trace", counterexample.name), &trace.to_string())?;
             self.console.note(&format!(
@@ -173,7 +176,8 @@ impl Experiment<'_> {
         let verdict = verdict(&without_rule, with_rule);
         let path = trace.as_ref().map(|trace| self.keep(counterexample, trace, verdict)).transpose()?;
         let drawing = violation.map(|violation| draw(counterexample, violation));
-        let report = RuleReport::new(counterexample, verdict, &finding, path, drawing);
+        let mut report = RuleReport::new(counterexample, verdict, &finding, path, drawing);
+        report.text = trace.map(|trace| trace.to_string()).unwrap_or_default();
         if self.common.write_out != WriteOut::Json {
             let text = if self.args.rule == "all" || self.common.write_out == WriteOut::Simple {
                 report.line(self.console)
@@ -254,6 +258,7 @@ impl RuleReport {
             holds_with_rule: with_rule.violation.is_none() && with_rule.limit.is_none(),
             trace,
             drawing,
+            text: String::new(),
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use raftlab_check::failure::Failure;
+use raftlab_units::Failure;
 
 use super::Operation;
 

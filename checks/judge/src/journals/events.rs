@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::convert::Infallible;
 use std::mem;
 
-use raftlab_check::stream::{self, Event, Kind, Mark, Message, ServerState, Violation};
+use raftlab_checker::stream::{self, Event, Kind, Mark, Message, ServerState, Violation};
 use raftlab_core::{Answer, AppendResult, Body, Command, Entry, Index, Input, NodeId, Payload, Raft, Timer};
 use raftlab_model::{self as model, StepOutput, Tick};
 use raftlab_node::kv::{self, Operation};

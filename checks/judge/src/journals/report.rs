@@ -4,7 +4,8 @@ use std::fmt;
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use raftlab_check::verdict::{Verdict, exit};
+use raftlab_units::exit;
+use raftlab_viewer::Verdict;
 
 use super::events::Events;
 use super::figures::Figures;

@@ -7,13 +7,13 @@ use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use raftlab_check::verdict::Verdict;
 use raftlab_core::{Config, Durable, Features, Input, Message, NodeId, ReadId, Time, Timer, Voters};
 use raftlab_judge::journals::{Options, validate};
 use raftlab_node::journal::{Journal, Reader};
 use raftlab_node::kv::{Command, Operation};
 use raftlab_node::replica::{DiskIo, Replica, StepOutput};
 use raftlab_node::wal::Identity;
+use raftlab_viewer::Verdict;
 
 use super::harness::{Reached, Source};
 

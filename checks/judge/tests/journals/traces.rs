@@ -1,14 +1,13 @@
 //! Records every counterexample with a disabled rule as journals. Validation must find what the checker found.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use raftlab_check::index;
-use raftlab_check::story::{self, Story};
-use raftlab_check::trace::Trace;
+use raftlab_checker::gallery;
+use raftlab_checker::story::{self, Story};
+use raftlab_checker::trace::Trace;
 use raftlab_core::{Command, Durable, Input, NodeId, ReadId, Rule, Time, Timer};
 use raftlab_judge::journals::{IncarnationId, Options, When, validate, when};
 use raftlab_model::{Bounds, Event, Fault, Server, Tick, Weakening};
@@ -145,11 +144,9 @@ fn record(name: &str, story: &Story, bounds: &Bounds, rule: Rule) -> (PathBuf, O
 
 #[test]
 fn violations_found_by_the_checker_are_found_in_journals() {
-    let gallery = crate::repository().join("counterexamples");
     let (mut counts, mut silent) = (BTreeMap::new(), Vec::new());
-    for path in index::traces(&gallery).unwrap() {
-        let name = path.file_stem().unwrap().to_string_lossy().into_owned();
-        let trace: Trace = fs::read_to_string(&path).unwrap().parse().unwrap();
+    for gallery::Counterexample { name, trace, .. } in gallery::all() {
+        let trace = Trace::parse(trace).unwrap();
         let setup = trace.setup().unwrap();
         let (Some(Weakening::Rule(rule)), Some(property)) = (setup.weakening, setup.focus) else { continue };
         // Skip worlds with leases, which need the model's clocks, and properties that validation does not
@@ -158,7 +155,7 @@ fn violations_found_by_the_checker_are_found_in_journals() {
             continue;
         }
         let story = trace.replay().unwrap();
-        let (dir, options) = record(&name, &story, &setup.bounds, rule);
+        let (dir, options) = record(name, &story, &setup.bounds, rule);
         let on = validate(&dir, &options);
         let off = validate(&dir, &Options { without: Some(rule), ..options });
         let found: Vec<_> = off.findings.iter().filter_map(|finding| finding.property).collect();
@@ -168,7 +165,7 @@ fn violations_found_by_the_checker_are_found_in_journals() {
             24 => {}
             // The model's snapshots do not match the state machine of real processes.
             12 if setup.bounds.max_compactions > 0 => {}
-            0 | 15 => silent.push(name),
+            0 | 15 => silent.push(*name),
             _ => panic!("{name}: {}", findings(&on)),
         }
         *counts.entry(property.name).or_insert(0) += 1;

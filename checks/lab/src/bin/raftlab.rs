@@ -3,11 +3,11 @@
 use std::ffi::OsString;
 use std::process::ExitCode;
 
-use raftlab_check::console;
-use raftlab_check::verdict::exit;
+use raftlab_cli::console;
 use raftlab_lab::cluster::processes::tied;
 use raftlab_lab::serve::job;
 use raftlab_lab::verbs;
+use raftlab_units::exit;
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

@@ -10,10 +10,10 @@ use std::pin::Pin;
 use std::task::Poll;
 use std::time::Duration;
 
-use raftlab_check::failure::Failure;
 use raftlab_core::NodeId;
 use raftlab_node::api::StatusDocument;
 use raftlab_sim::JoinMode;
+use raftlab_units::Failure;
 
 use crate::run::files::ServerDocument;
 use crate::run::measured::Sample;

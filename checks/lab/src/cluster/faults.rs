@@ -5,10 +5,9 @@
 
 use std::time::Duration;
 
-use raftlab_check::failure::Failure;
-use raftlab_check::verdict::exit;
 use raftlab_core::NodeId;
 use raftlab_node::chaos::{DiskFault, Fault as Counter};
+use raftlab_units::{Failure, exit};
 
 use super::{Cluster, LOOKS_EVERY};
 use crate::run::files::FaultLine;

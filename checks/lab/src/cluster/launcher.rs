@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use raftlab_check::failure::Failure;
+use raftlab_units::Failure;
 
 use super::backend::Backend;
 use super::recording::{Recording, Settings};

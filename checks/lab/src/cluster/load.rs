@@ -11,10 +11,10 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use raftlab_check::failure::Failure;
 use raftlab_node::load::Plan;
 use raftlab_node::syncs::percentile;
 use raftlab_observe::Second;
+use raftlab_units::Failure;
 use tokio::sync::mpsc::UnboundedSender;
 
 use self::history::HistoryFile;

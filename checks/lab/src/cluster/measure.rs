@@ -8,10 +8,9 @@ use std::fmt;
 use std::ops::Range;
 use std::time::Duration;
 
-use raftlab_check::failure::Failure;
-use raftlab_check::verdict::exit;
 use raftlab_node::load::{Mix, Plan, Report};
 use raftlab_units::format::{float, latency};
+use raftlab_units::{Failure, exit};
 
 use super::view::View;
 use crate::run::measured::{Costs, Measured, Sample};

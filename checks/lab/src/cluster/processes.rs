@@ -31,14 +31,13 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
-use raftlab_check::failure::Failure;
-use raftlab_check::verdict::exit;
 use raftlab_client::client::Server as Connection;
 use raftlab_core::NodeId;
 use raftlab_judge::history::Outcome;
 use raftlab_node::api::StatusDocument;
 use raftlab_node::role::Role;
 use raftlab_sim::JoinMode;
+use raftlab_units::{Failure, exit};
 use tokio::sync::watch;
 
 use self::incarnation::Incarnation;

@@ -5,13 +5,13 @@ use std::fs;
 use std::path::Path;
 use std::sync::{Mutex, MutexGuard};
 
-use raftlab_check::failure::Failure;
-use raftlab_check::nearest::unknown;
 use raftlab_core::NodeId;
 use raftlab_node::api::StatusDocument;
 use raftlab_node::event::{Event, EventKind};
 use raftlab_node::journal;
 use raftlab_observe::{EventLine, Sample, Second};
+use raftlab_units::Failure;
+use raftlab_units::suggest::unknown;
 use tokio::sync::watch;
 
 use super::load::Workload;

@@ -18,8 +18,6 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use raftlab_check::failure::Failure;
-use raftlab_check::verdict::exit;
 use raftlab_core::{Change, NodeId, Span};
 use raftlab_node::api::StatusDocument;
 use raftlab_node::chaos::{Direction, DiskFault, LinkFault};
@@ -31,6 +29,7 @@ use raftlab_sim::{
     ClientId, ClientRequest, ClientResponse, Durations, JoinMode, NoObserver, World, WorldObserver,
 };
 use raftlab_units::micros;
+use raftlab_units::{Failure, exit};
 use tokio::sync::watch;
 
 use self::advance::Inner;

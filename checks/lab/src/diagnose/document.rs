@@ -1,6 +1,6 @@
 //! The diagnosis as a JSON document.
 
-use raftlab_check::failure::Failure;
+use raftlab_units::Failure;
 use raftlab_units::format::float;
 use serde::Serialize;
 

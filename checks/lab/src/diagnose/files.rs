@@ -4,8 +4,8 @@ use std::fs;
 use std::path::Path;
 use std::time::UNIX_EPOCH;
 
-use raftlab_check::failure::Failure;
 use raftlab_observe::Sample;
+use raftlab_units::Failure;
 use raftlab_units::micros;
 
 use super::input::{self, Input};

@@ -5,10 +5,10 @@ use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use raftlab_check::failure::Failure;
 use raftlab_client::client::endpoints;
 use raftlab_node::event::EventKind;
 use raftlab_observe::{EventLine, Sample, Second, metrics};
+use raftlab_units::Failure;
 
 use super::logs::{Kind, Remark};
 use super::systems::{self, System};

@@ -3,12 +3,11 @@
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use raftlab_check::console::Console;
-use raftlab_check::failure::Failure;
-use raftlab_check::verdict::exit;
+use raftlab_cli::console::Console;
 use raftlab_client::client::Server;
 use raftlab_observe::Sample;
 use raftlab_units::micros;
+use raftlab_units::{Failure, exit};
 
 use super::input::Input;
 use super::systems::{self, System};

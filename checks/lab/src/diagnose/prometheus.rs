@@ -4,10 +4,9 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use raftlab_check::failure::Failure;
-use raftlab_check::verdict::exit;
 use raftlab_client::client::{Server, endpoints};
 use raftlab_observe::Sample;
+use raftlab_units::{Failure, exit};
 use serde::Deserialize;
 
 use super::input::Input;

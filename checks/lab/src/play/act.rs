@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
-use raftlab_check::failure::Failure;
-use raftlab_check::verdict::exit;
 use raftlab_observe::Second;
+use raftlab_units::{Failure, exit};
 use tokio::sync::mpsc::UnboundedSender;
 
 use super::members;

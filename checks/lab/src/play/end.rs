@@ -2,11 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
-use raftlab_check::console::text_width;
-use raftlab_check::failure::Failure;
-use raftlab_check::verdict::{Verdict, exit};
+use raftlab_cli::console::text_width;
 use raftlab_node::chaos::FaultCount;
 use raftlab_observe::{Second, metrics};
+use raftlab_units::{Failure, exit};
+use raftlab_viewer::Verdict;
 use serde::{Deserialize, Serialize};
 
 use super::Progress;

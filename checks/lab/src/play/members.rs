@@ -4,11 +4,10 @@
 
 use std::time::Duration;
 
-use raftlab_check::failure::Failure;
-use raftlab_check::verdict::exit;
 use raftlab_core::NodeId;
 use raftlab_node::api::Standing;
 use raftlab_node::api::StatusDocument;
+use raftlab_units::{Failure, exit};
 
 use crate::cluster::backend::Request;
 use crate::cluster::faults::{LEADS_WITHIN, resolve};

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use raftlab_check::failure::Failure;
-use raftlab_check::gallery::Counterexample;
+use raftlab_checker::gallery::Counterexample;
 use raftlab_core::{Body, Message, NodeId, Raft, Role, Round, Span, Write};
 use raftlab_model::{HostBug, Weakening};
 use raftlab_node::kv::Command;
 use raftlab_node::node::Request;
 use raftlab_sim::{HostBugs, World};
+use raftlab_units::Failure;
 
 /// The program around a simulated Raft core, with this bug injected.
 #[derive(Clone, Copy, Debug)]

@@ -1,7 +1,7 @@
 //! Judges a random run.
 
-use raftlab_check::verdict::exit;
 use raftlab_model::Weakening;
+use raftlab_units::exit;
 
 use super::plan::Plan;
 use super::run::recovery::Violation;

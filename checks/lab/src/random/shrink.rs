@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use raftlab_check::shrink;
+use raftlab_checker::shrink;
 use raftlab_model::Weakening;
 
 use super::judge::{Finding, run};

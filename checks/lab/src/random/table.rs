@@ -2,12 +2,11 @@
 
 use std::time::Duration;
 
-use raftlab_check::console::{Console, fit};
-use raftlab_check::failure::Failure;
-use raftlab_check::gallery::{self, Counterexample};
-use raftlab_check::nearest::unknown;
-use raftlab_check::verdict::exit;
+use raftlab_checker::gallery::{self, Counterexample};
+use raftlab_cli::console::{Console, fit};
 use raftlab_model::Weakening;
+use raftlab_units::suggest::unknown;
+use raftlab_units::{Failure, exit};
 use rayon::prelude::*;
 
 use super::RandomArgs;

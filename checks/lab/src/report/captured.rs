@@ -4,8 +4,8 @@
 
 use std::fmt::Write as _;
 
-use raftlab_check::stream::{Event, Kind, LogEntry};
 use raftlab_units::format::{float, grouped};
+use raftlab_viewer::stream::{Event, Kind, LogEntry};
 
 use super::Sources;
 use super::configurations::Configuration;

@@ -1,8 +1,8 @@
 //! `report.json`: the report for programs. Published fields are never renamed.
 
-use raftlab_check::verdict::Verdict;
 use raftlab_observe::{Span, seconds};
 use raftlab_units::format::float;
+use raftlab_viewer::Verdict;
 use serde::{Deserialize, Serialize};
 
 use super::Sources;

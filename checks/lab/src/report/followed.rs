@@ -1,10 +1,10 @@
 //! Consequences of each fault: the next leader, the time until a restarted server answers, a new configuration. And the
 //! results of the whole run.
 
-use raftlab_check::stream::Kind;
 use raftlab_node::event::EventKind;
 use raftlab_observe::roles::leader_at;
 use raftlab_units::format::{duration, grouped, latency, seconds};
+use raftlab_viewer::stream::Kind;
 
 use super::Validation;
 use super::failovers::Failover;

@@ -5,11 +5,11 @@ use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-use raftlab_check::failure::Failure;
-use raftlab_check::verdict::{Verdict, exit};
 use raftlab_node::chaos::FaultCount;
 use raftlab_node::journal;
 use raftlab_node::peers::server_name;
+use raftlab_units::{Failure, exit};
+use raftlab_viewer::Verdict;
 
 use crate::cluster::recording::JOURNALS;
 use crate::cluster::simulated::{self, spec};

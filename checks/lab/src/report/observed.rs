@@ -9,12 +9,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hasher};
 use std::iter::once;
 
-use raftlab_check::stream::{Event, Kind, LogEntry, Mark, Role, ServerState};
-use raftlab_check::verdict::{Verdict, exit};
 use raftlab_judge::journals::{Commit, Events, Figures, ServerFigures};
 use raftlab_node::event::EventKind;
 use raftlab_observe::{EventLine, Sample};
+use raftlab_units::exit;
 use raftlab_units::format::grouped;
+use raftlab_viewer::Verdict;
+use raftlab_viewer::stream::{Event, Kind, LogEntry, Mark, Role, ServerState};
 
 use super::{Judged, Reason, Validation};
 use crate::run::disk_log::DiskWrite;

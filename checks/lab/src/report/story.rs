@@ -5,12 +5,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use raftlab_check::stream::{
-    self, Curve, Detail, Event, Fault, Kind, Mark, ServerState, Status, Stream, Unit,
-};
-use raftlab_check::verdict::Verdict;
 use raftlab_observe::{Role, Sample};
 use raftlab_units::format::float;
+use raftlab_viewer::Verdict;
+use raftlab_viewer::stream::{
+    self, Curve, Detail, Event, Fault, Kind, Mark, ServerState, Status, Stream, Unit,
+};
 
 use super::followed::{followed, results};
 use super::{Judged, Sources, Validation, captured};
@@ -71,8 +71,8 @@ pub fn stream(sources: &Sources) -> Stream {
     let mut stream = Stream {
         schema: stream::SCHEMA.to_string(),
         title: title(sources),
-        verdict: Some(stream::Verdict {
-            name: sources.verdict.verdict.to_string(),
+        verdict: Some(stream::Badge {
+            name: sources.verdict.verdict,
             text: others.unwrap_or(says).to_string(),
         }),
         summary,

@@ -6,10 +6,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use raftlab_check::verdict::{Verdict, exit};
 use raftlab_node::chaos::FaultCount;
 use raftlab_observe::{Role, Sample};
+use raftlab_units::exit;
 use raftlab_units::format::{grouped, seconds};
+use raftlab_viewer::Verdict;
 
 use super::excuses;
 use super::findings::Findings;

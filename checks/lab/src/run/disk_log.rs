@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-use raftlab_check::failure::Failure;
+use raftlab_units::Failure;
 use serde::{Deserialize, Serialize};
 
 /// A write to the log of a server.

@@ -17,7 +17,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
-use raftlab_check::failure::Failure;
+use raftlab_units::Failure;
 use raftlab_units::micros;
 use serde::{Deserialize, Serialize};
 

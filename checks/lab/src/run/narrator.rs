@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::io::Write;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use raftlab_check::cli::{Common, WriteOut};
-use raftlab_check::console::{fit, known_width, wrap_words};
+use raftlab_cli::console::{fit, known_width, wrap_words};
+use raftlab_cli::{Common, WriteOut};
 use raftlab_units::untrusted::printable;
 
 use super::clock::{Clock, Moment};

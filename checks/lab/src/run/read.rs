@@ -8,9 +8,9 @@ use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader};
 use std::path::Path;
 
-use raftlab_check::failure::Failure;
 use raftlab_node::event::EventKind;
 use raftlab_observe::{EventLine, Sample, Second, seconds};
+use raftlab_units::Failure;
 use serde::de::{DeserializeOwned, IgnoredAny};
 
 use super::files::{FaultLine, RunDocument, SCHEMA, ScenarioDocument};

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use raftlab_check::gallery::{self, Code};
+use raftlab_checker::gallery::{self, Code};
 use raftlab_core::Rule;
 use raftlab_model::Weakening;
 use serde::Serialize;

@@ -1,7 +1,7 @@
 //! Finds the source line that prevents a host bug: a bug in the program around the Raft core. Rules of the core need no
 //! such lookup, because macros mark their lines.
 
-use raftlab_check::gallery::Code;
+use raftlab_checker::gallery::Code;
 use raftlab_model::HostBug;
 
 macro_rules! source {

@@ -10,8 +10,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitCode, Stdio};
 use std::time::Duration;
 
-use raftlab_check::verdict::exit;
-use raftlab_check::{memory, viewer};
+use raftlab_checker::memory;
+use raftlab_units::exit;
+use raftlab_viewer as viewer;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::process::{ChildStdin, ChildStdout};

@@ -4,17 +4,18 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use raftlab_check::commands::explore::{self, Explorer, Limits};
-use raftlab_check::failure::Failure;
-use raftlab_check::gallery::{self, Counterexample};
-use raftlab_check::nearest::unknown;
-use raftlab_check::render::{Headline, Options, events};
-use raftlab_check::search::{Plan, search};
-use raftlab_check::story::Story;
-use raftlab_check::stream::{self, Stream, Verdict};
-use raftlab_check::trace::Trace;
+use raftlab_checker::gallery::{self, Counterexample};
+use raftlab_checker::render::{Headline, Options, events};
+use raftlab_checker::search::{Plan, search};
+use raftlab_checker::story::Story;
+use raftlab_checker::stream::{self, Badge, Stream};
+use raftlab_checker::trace::Trace;
 use raftlab_core::Features;
 use raftlab_judge::journals::{self, make_story_readable};
 use raftlab_model::{Action, Bounds, Event, Server, Setup, at, label, node};
+use raftlab_units::Failure;
+use raftlab_units::suggest::unknown;
+use raftlab_viewer::Verdict;
 use serde::Serialize;
 
 use super::Refused;
@@ -220,7 +221,7 @@ fn stream(counterexample: &Counterexample, story: &Story, why: Option<&str>) -> 
         None => format!("“{property}” still holds."),
     };
     let headline = Headline {
-        verdict: why.map(|_| Verdict { name: "VIOLATED".into(), text: property.into() }),
+        verdict: why.map(|_| Badge { name: Verdict::Violated, text: property.into() }),
         summary: vec![counterexample.title.into(), rule, result],
         property: property.into(),
         details: Vec::new(),

@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use raftlab_check::failure::Failure;
-use raftlab_check::stream::{Kind, Stream};
-use raftlab_check::verdict::exit;
 use raftlab_core::NodeId;
+use raftlab_units::{Failure, exit};
+use raftlab_viewer::Verdict;
+use raftlab_viewer::stream::{Kind, Stream};
 use serde::Serialize;
 
 use super::{Limit, Refused};
@@ -268,7 +268,7 @@ fn operations(session: &Session, requests: Vec<(String, Request)>, stream: &Stre
 fn cut(mut session: Session) -> Session {
     let (stream, end) = (&mut session.stream, session.end);
     // A session without clients is fine, so drop a VACUOUS verdict. Also replace the placeholder title.
-    stream.verdict.take_if(|verdict| verdict.name == "VACUOUS");
+    stream.verdict.take_if(|verdict| verdict.name == Verdict::Vacuous);
     if stream.summary == ["session"] {
         stream.summary = vec!["A simulated cluster".to_string()];
     }

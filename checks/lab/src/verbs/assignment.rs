@@ -8,11 +8,10 @@ use std::iter::once;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
-use raftlab_check::cli::Common;
-use raftlab_check::console::Console;
-use raftlab_check::failure::Failure;
-use raftlab_check::overview::{self, Evidence, Part, Row};
-use raftlab_check::verdict::exit;
+use raftlab_cli::Common;
+use raftlab_cli::console::Console;
+use raftlab_units::{Failure, exit};
+use raftlab_viewer::overview::{self, Evidence, Part, Row};
 
 use super::cli::{On, RunArgs};
 use super::drill::Away;

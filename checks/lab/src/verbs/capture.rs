@@ -5,10 +5,9 @@ use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
 
-use raftlab_check::cli::Common;
-use raftlab_check::console::Console;
-use raftlab_check::failure::Failure;
-use raftlab_check::verdict::exit;
+use raftlab_cli::Common;
+use raftlab_cli::console::Console;
+use raftlab_units::{Failure, exit};
 
 use super::cli::RunArgs;
 use super::{run, start};

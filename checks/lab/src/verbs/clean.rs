@@ -5,9 +5,8 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use raftlab_check::console::Console;
-use raftlab_check::failure::Failure;
-use raftlab_check::verdict::exit;
+use raftlab_cli::console::Console;
+use raftlab_units::{Failure, exit};
 use rustix::process::{Pid, test_kill_process};
 
 /// Arguments of `raftlab clean`.

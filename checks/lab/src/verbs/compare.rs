@@ -5,11 +5,11 @@ mod figures;
 use std::path::Path;
 use std::sync::atomic::Ordering;
 
-use raftlab_check::cli::{Common, WriteOut};
-use raftlab_check::console::{Console, columns, fit, wrap_words};
-use raftlab_check::failure::Failure;
-use raftlab_check::overview::{self, Part, Row};
-use raftlab_check::verdict::{Verdict, exit};
+use raftlab_cli::console::{Console, columns, fit, wrap_words};
+use raftlab_cli::{Common, WriteOut};
+use raftlab_units::{Failure, exit};
+use raftlab_viewer::Verdict;
+use raftlab_viewer::overview::{self, Part, Row};
 use serde::Serialize;
 
 use super::cli::{CompareArgs, On, RunArgs, RunOptions};

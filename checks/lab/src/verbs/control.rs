@@ -12,11 +12,10 @@ use std::os::fd::AsRawFd;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 
-use raftlab_check::failure::Failure;
-use raftlab_check::verdict::exit;
 use raftlab_core::NodeId;
 use raftlab_node::chaos::FaultCount;
 use raftlab_observe::Second;
+use raftlab_units::{Failure, exit};
 use serde::{Deserialize, Serialize};
 use tokio::net::UnixListener;
 

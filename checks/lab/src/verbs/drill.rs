@@ -5,10 +5,9 @@ mod real;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use raftlab_check::cli::Common;
-use raftlab_check::console::{Console, fit, wrap_list, wrap_paragraphs};
-use raftlab_check::failure::Failure;
-use raftlab_check::verdict::exit;
+use raftlab_cli::Common;
+use raftlab_cli::console::{Console, fit, wrap_list, wrap_paragraphs};
+use raftlab_units::{Failure, exit};
 
 use super::cli::{DrillArgs, On, RunArgs, RunOptions};
 use super::{run, start};

@@ -2,9 +2,9 @@
 
 use std::fmt::Write as _;
 
-use raftlab_check::console::{fit, wrap_words};
-use raftlab_check::failure::Failure;
-use raftlab_check::nearest::nearest;
+use raftlab_cli::console::{fit, wrap_words};
+use raftlab_units::Failure;
+use raftlab_units::suggest::similar;
 
 use crate::scenario::{Syntax, library, syntax};
 
@@ -113,6 +113,6 @@ fn suggestion(word: &str, program: &clap::Command) -> String {
         return format!("; try `raftlab run {word}`");
     }
     let commands = program.get_subcommands().map(clap::Command::get_name);
-    let similar = nearest(word, commands.chain(forms().iter().map(|(verb, _)| *verb)));
+    let similar = similar(word, commands.chain(forms().iter().map(|(verb, _)| *verb)));
     similar.first().map_or(String::new(), |name| format!("; did you mean `raftlab {name}`?"))
 }

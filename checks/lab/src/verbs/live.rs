@@ -3,14 +3,13 @@
 use std::ffi::OsString;
 use std::fmt::Write as _;
 
-use raftlab_check::cli::{Common, WriteOut};
-use raftlab_check::console::{Console, fit};
-use raftlab_check::failure::Failure;
-use raftlab_check::verdict::exit;
+use raftlab_cli::console::{Console, fit};
+use raftlab_cli::{Common, WriteOut};
 use raftlab_core::NodeId;
 use raftlab_judge::journals::{self, Options};
 use raftlab_node::chaos::FaultCount;
 use raftlab_node::journal;
+use raftlab_units::{Failure, exit};
 
 use super::cli::{On, ReportArgs, UpArgs};
 use super::control::{Connection, Reply, RunStatus, STATUS, ServerStatus};

@@ -8,13 +8,13 @@ use std::sync::{Mutex, PoisonError, RwLock};
 use std::time::Instant;
 
 use clap::CommandFactory;
-use raftlab_check::cli::Common;
-use raftlab_check::console::{Console, fit, wrap_words};
-use raftlab_check::failure::Failure;
-use raftlab_check::nearest::unknown;
-use raftlab_check::overview::{self, Part};
-use raftlab_check::verdict::{Verdict, exit};
+use raftlab_cli::Common;
+use raftlab_cli::console::{Console, fit, wrap_words};
 use raftlab_server::program::Flags;
+use raftlab_units::suggest::unknown;
+use raftlab_units::{Failure, exit};
+use raftlab_viewer::Verdict;
+use raftlab_viewer::overview::{self, Part};
 
 use super::cli::RunArgs;
 use super::start::{self, Start};

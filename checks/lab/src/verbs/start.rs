@@ -4,13 +4,12 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use raftlab_check::cli::{Common, WriteOut};
-use raftlab_check::console::{Console, fit};
-use raftlab_check::failure::Failure;
-use raftlab_check::rundir::{self, RunDir};
-use raftlab_check::verdict::exit;
+use raftlab_cli::console::{Console, fit};
+use raftlab_cli::rundir::{self, RunDir};
+use raftlab_cli::{Common, WriteOut};
 use raftlab_node::journal;
 use raftlab_node::peers::server_name;
+use raftlab_units::{Failure, exit};
 use rayon::prelude::*;
 
 use super::clean::size;

@@ -3,12 +3,12 @@
 use std::fs;
 use std::path::Path;
 
-use raftlab_check::stream::{Kind, Mark};
-use raftlab_check::verdict::Verdict;
-use raftlab_check::viewer::BYTES_MAX;
 use raftlab_lab::report::{self, SCHEMA};
 use raftlab_lab::run::roles::timelines;
 use raftlab_observe::roles::leaderships;
+use raftlab_viewer::BYTES_MAX;
+use raftlab_viewer::Verdict;
+use raftlab_viewer::stream::{Kind, Mark};
 
 use super::runs::{half_an_hour, minute, short};
 use super::scene::{START_US, Scene, lines, us};

@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::PathBuf;
 
-use raftlab_check::verdict::Verdict;
 use raftlab_lab::report::{judgements, write};
+use raftlab_viewer::Verdict;
 use serde_json::{Value, json};
 
 use super::scene::{Scene, lines, us};

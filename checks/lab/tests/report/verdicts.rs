@@ -4,11 +4,11 @@ use std::fs::{self, OpenOptions};
 use std::io::Write as _;
 use std::path::Path;
 
-use raftlab_check::verdict::Verdict;
 use raftlab_core::NodeId;
 use raftlab_lab::report::{self, Judgements, LiveVerdict};
 use raftlab_lab::scenario::{Fault, Target};
 use raftlab_node::chaos::{DiskFault, FaultCount};
+use raftlab_viewer::Verdict;
 
 use super::runs::short;
 use super::scene::{Scene, lines, us};

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use raftlab_explorer::{Limit, Progress, explore};
 use raftlab_model::{RaftModel, label};
+use raftlab_units::Failure;
 use raftlab_units::untrusted::foreign;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -17,7 +18,6 @@ use stateright::{Expectation, Model};
 use tiny_http::{Method, Request, Response, Server};
 
 use super::{PICTURES, page};
-use crate::failure::Failure;
 
 /// An Explorer that has its port.
 pub struct Explorer {

@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use raftlab_check::failure::Failure;
+use raftlab_units::Failure;
 
 use raftlab_judge::history::{About, Operation, Writer};
 

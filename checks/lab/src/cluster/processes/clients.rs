@@ -3,10 +3,10 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use raftlab_check::failure::Failure;
 use raftlab_client::client::{Failure as RequestFailure, Options};
 use raftlab_client::load::{self, Limits, Running, Target};
 use raftlab_core::NodeId;
+use raftlab_units::Failure;
 
 use super::Processes;
 use super::system::{Answer, System};

@@ -5,8 +5,8 @@ use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use raftlab_check::failure::Failure;
 use raftlab_node::disk::{Directory, LOCK, PROFILE};
+use raftlab_units::Failure;
 
 use crate::run::seed::draw_seed;
 use crate::scenario::DataFault;

@@ -14,7 +14,6 @@ use std::process::{Command, ExitStatus};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use raftlab_check::failure::Failure;
 use raftlab_client::client::{Failure as RequestFailure, HttpRequest, Options, Server as Connection};
 use raftlab_core::{Membership, NodeId, Voters};
 use raftlab_judge::history::Outcome;
@@ -23,6 +22,7 @@ use raftlab_node::event::{Event, EventKind};
 use raftlab_node::peers::server_name;
 use raftlab_node::role::Role;
 use raftlab_observe::metrics::{self, Labels};
+use raftlab_units::Failure;
 use raftlab_units::micros;
 use rustix::process::Signal;
 use serde::Deserialize;

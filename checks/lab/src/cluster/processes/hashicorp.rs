@@ -12,10 +12,10 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::sync::{Arc, Mutex};
 
-use raftlab_check::failure::Failure;
 use raftlab_client::client::{Client, Options, Server as Connection};
 use raftlab_core::NodeId;
 use raftlab_node::api::StatusDocument;
+use raftlab_units::Failure;
 
 use self::log::LogReader;
 use super::etcd::pairs;

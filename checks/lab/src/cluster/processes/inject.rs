@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use raftlab_check::failure::Failure;
 use raftlab_node::wal::Damage;
+use raftlab_units::Failure;
 
 use super::node::Node;
 use super::system::System;

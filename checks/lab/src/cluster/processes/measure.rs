@@ -3,9 +3,9 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use raftlab_check::failure::Failure;
 use raftlab_client::load::{self, Limits, Target};
 use raftlab_judge::history::Action;
+use raftlab_units::Failure;
 
 use super::Processes;
 use super::clients::{client, options};

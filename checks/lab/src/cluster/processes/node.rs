@@ -9,8 +9,6 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use raftlab_check::failure::Failure;
-use raftlab_check::verdict::exit;
 use raftlab_client::client::{Client, Options, Reason, Server as Connection};
 use raftlab_core::NodeId;
 use raftlab_judge::history::Outcome;
@@ -21,6 +19,7 @@ use raftlab_node::wal::segment_number;
 use raftlab_node::wire::Key;
 use raftlab_observe::metrics;
 use raftlab_server::program::Flags;
+use raftlab_units::{Failure, exit};
 
 use self::links::{Links, Way};
 use super::clients::{CHANGE_TIMEOUT, client, written};

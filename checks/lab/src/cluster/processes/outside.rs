@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use raftlab_check::failure::Failure;
 use raftlab_core::NodeId;
 use raftlab_node::chaos::{Delivery, Direction, DiskFault, Fault as Counter, FaultCounters, Links};
 use raftlab_node::wal::Damage;
+use raftlab_units::Failure;
 use raftlab_units::micros;
 use rustix::process::Signal;
 

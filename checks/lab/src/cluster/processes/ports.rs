@@ -5,7 +5,7 @@ use std::hash::{BuildHasher, Hasher, RandomState};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::ops::Range;
 
-use raftlab_check::failure::Failure;
+use raftlab_units::Failure;
 
 /// Range of the ports. It is below the ephemeral ports (RFC 6335, section 6, and `ip_local_port_range` on Linux), so a
 /// server that was killed finds its own port free again.

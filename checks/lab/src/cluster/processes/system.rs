@@ -6,12 +6,12 @@ use std::path::PathBuf;
 use std::process::ExitStatus;
 use std::sync::Arc;
 
-use raftlab_check::failure::Failure;
 use raftlab_client::client::{Options, Server as Connection};
 use raftlab_client::load::Target;
 use raftlab_core::NodeId;
 use raftlab_judge::history::Outcome;
 use raftlab_node::api::StatusDocument;
+use raftlab_units::Failure;
 
 use super::{Processes, Server};
 use crate::scenario::{Expected, Injection, Proposal, Scenario};

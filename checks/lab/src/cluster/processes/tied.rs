@@ -6,7 +6,7 @@ use std::ffi::OsString;
 use std::os::unix::process::CommandExt;
 use std::process::{Command, ExitCode};
 
-use raftlab_check::verdict::exit;
+use raftlab_units::exit;
 use rustix::process::{Signal, getppid, set_parent_process_death_signal};
 
 /// Subcommand that replaces its own process with another program (`exec`).

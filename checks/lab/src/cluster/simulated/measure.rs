@@ -6,14 +6,13 @@
 
 use std::ops::Range;
 
-use raftlab_check::failure::Failure;
-use raftlab_check::verdict::exit;
 use raftlab_core::NodeId;
 use raftlab_judge::history::Action;
 use raftlab_node::load::{Plan, Report, STOP_TIMEOUT};
 use raftlab_sim::ClientResponse;
 use raftlab_units::format::float;
 use raftlab_units::micros;
+use raftlab_units::{Failure, exit};
 
 use super::workers::{Workers, request};
 use super::{Inner, Simulated};

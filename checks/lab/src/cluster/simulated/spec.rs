@@ -1,12 +1,12 @@
 //! Settings of simulated servers from the flags of the program `node`.
 
-use raftlab_check::failure::Failure;
-use raftlab_check::gallery;
-use raftlab_check::nearest::unknown;
+use raftlab_checker::gallery;
 use raftlab_core::Rule;
 use raftlab_model::Weakening;
 use raftlab_node::protocol::{FLAGS, MAX_ENTRIES, Protocol};
 use raftlab_sim::Spec;
+use raftlab_units::Failure;
+use raftlab_units::suggest::unknown;
 
 use crate::random::host_bugs::simulated;
 

@@ -4,10 +4,9 @@
 use std::fs;
 use std::path::Path;
 
-use raftlab_check::cli::Common;
-use raftlab_check::console::{Console, fit};
-use raftlab_check::failure::Failure;
-use raftlab_check::verdict::exit;
+use raftlab_cli::Common;
+use raftlab_cli::console::{Console, fit};
+use raftlab_units::{Failure, exit};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 

@@ -3,11 +3,11 @@
 use std::net::SocketAddr;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use raftlab_check::failure::Failure;
 use raftlab_client::client::{Client, Failure as RequestFailure, HttpRequest, Options, Reason};
 use raftlab_client::load::Target;
 use raftlab_judge::history::{Action, Outcome};
 use raftlab_node::api::{Code, ErrorDocument};
+use raftlab_units::Failure;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};

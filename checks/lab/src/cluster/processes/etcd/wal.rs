@@ -7,7 +7,7 @@ use std::fs;
 use std::hash::{DefaultHasher, Hasher};
 use std::path::Path;
 
-use raftlab_check::failure::Failure;
+use raftlab_units::Failure;
 
 use crate::run::disk_log::{DiskWrite, KeyWrite};
 

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::{Mutex, PoisonError};
 
-use raftlab_check::failure::Failure;
+use raftlab_units::Failure;
 
 const SOURCE: &str = include_str!("server/main.go");
 

@@ -6,9 +6,9 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
-use raftlab_check::failure::Failure;
 use raftlab_core::NodeId;
 use raftlab_node::chaos::{DiskFault, Fault as Counter};
+use raftlab_units::Failure;
 use raftlab_units::micros;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};

@@ -1,0 +1,75 @@
+//! The directory for a run's report. It is created before the search starts, so that a path that cannot be written is
+//! reported at once.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use raftlab_units::Failure;
+
+/// The directory of one run.
+#[derive(Debug)]
+pub struct RunDir(PathBuf);
+
+impl RunDir {
+    /// Creates the directory `out`. If that is `None`, creates `runs/<utc>-<verb>-<process id>`, and links
+    /// `runs/latest` to it.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the directory cannot be created or written.
+    pub fn create(out: Option<&Path>, verb: &str) -> Result<RunDir, Failure> {
+        let dir = out.map_or_else(|| fresh(verb), Path::to_path_buf);
+        fs::create_dir_all(&dir).map_err(|error| Failure::at(&dir, &error))?;
+        let run = RunDir(dir);
+        run.write("verdict.txt", "UNFINISHED\n")?;
+        if out.is_none()
+            && let Some(name) = run.0.file_name()
+        {
+            link_latest(Path::new(name));
+        }
+        Ok(run)
+    }
+
+    /// Writes a file into the directory and returns its path.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the file cannot be written.
+    pub fn write(&self, name: &str, text: &str) -> Result<PathBuf, Failure> {
+        let path = self.0.join(name);
+        fs::write(&path, text).map_err(|error| Failure::at(&path, &error))?;
+        Ok(path)
+    }
+
+    /// Returns the path of the directory.
+    pub fn path(&self) -> &Path {
+        &self.0
+    }
+}
+
+/// Links `runs/latest` to a run's directory, given as a name in `runs` or as an absolute path. Errors are ignored,
+/// because the link is only a convenience.
+pub fn link_latest(to: &Path) {
+    let _ = fs::create_dir_all("runs");
+    let link = Path::new("runs/latest");
+    let _ = fs::remove_file(link);
+    #[cfg(unix)]
+    let _ = std::os::unix::fs::symlink(to, link);
+}
+
+/// Creates `dir` if necessary, and tests that files can be written there.
+///
+/// # Errors
+///
+/// Fails if the directory cannot be created or written.
+pub fn make_writable(dir: &Path) -> Result<(), Failure> {
+    let probe = dir.join(format!(".probe-{}", std::process::id()));
+    let written =
+        fs::create_dir_all(dir).and_then(|()| fs::write(&probe, "")).and_then(|()| fs::remove_file(&probe));
+    written.map_err(|error| Failure::at(dir, &error))
+}
+
+fn fresh(verb: &str) -> PathBuf {
+    let now = jiff::Timestamp::now().strftime("%Y%m%dT%H%M%SZ").to_string();
+    Path::new("runs").join(format!("{now}-{verb}-{}", std::process::id()))
+}

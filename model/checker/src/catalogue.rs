@@ -1,0 +1,672 @@
+//! The catalogue: what `check` explores.
+//!
+//! A **check** covers one subject, such as elections or crashes. It is explored in several **worlds**. A world is a small
+//! cluster whose bounds say how often each cause may happen: timeouts, client commands, crashes. The search visits every
+//! state that the cluster can reach within these bounds, and every state must satisfy all safety properties
+//! (`checks/PROPERTIES.md`).
+//!
+//! Take the second world of `replication`: three servers, two terms, one client command. The search tries every order of
+//! elections, proposals and messages. On this network, any message can be lost, delayed, reordered or duplicated.
+//!
+//! A search that never leaves the initial state finds no violation either. Each world therefore lists its **witnesses**:
+//! situations that the search must reach, such as "an entry was truncated". If one is missing, the verdict is VACUOUS.
+//!
+//! To add a world, write its bounds and its witnesses into the list below. `check run NAME` shows how many states it
+//! takes: all quick worlds together finish within two minutes on two cores, all deep ones within ten minutes and 4 GiB.
+//! A world that needs more ends as INCOMPLETE.
+
+use raftlab_model::{Bounds, Property, Witness};
+
+/// One subject, such as elections, explored in several worlds (small clusters with bounds).
+#[derive(Debug)]
+pub struct Check {
+    /// Name on the command line.
+    pub name: &'static str,
+    /// Short description of what happens.
+    pub explores: &'static str,
+    /// Reason to check it: what could go wrong.
+    pub why: &'static str,
+    /// Worlds (small clusters with bounds) that take seconds each to explore.
+    pub quick: &'static [Scope],
+    /// Larger worlds, which take a minute or more each to explore.
+    pub deep: &'static [Scope],
+    /// Cluster for `check random` that is too large to explore completely. If `None`, the last of `deep` is used.
+    pub walked: Option<Scope>,
+}
+
+/// One world: the bounds of a small cluster, and what a search of its states must show.
+#[derive(Clone, Copy, Debug)]
+pub struct Scope {
+    /// Bounds, written as in reports and traces.
+    pub bounds: &'static str,
+    /// Names of the situations that the search must reach.
+    pub witnesses: &'static [&'static str],
+    /// Names of the liveness properties. Each is tested from every state, on a schedule without further faults.
+    pub liveness: &'static [&'static str],
+}
+
+/// Size of the worlds that a check explores.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Tier {
+    /// Seconds for each world.
+    #[default]
+    Quick,
+    /// Minutes for each world.
+    Deep,
+}
+
+/// All checks.
+// A table: the bounds of a world on one line, its witnesses on the next.
+#[rustfmt::skip]
+pub const CHECKS: &[Check] = &[
+    Check {
+        name: "election",
+        explores: "three servers elect leaders in several terms",
+        why: "one term has two leaders, which commit different entries",
+        quick: &[
+            world("3 servers · terms <= 2",
+                &[LEADER_ELECTED, RIVAL_CANDIDATES, VOTE_CAST, SECOND_LEADER, TWO_LEADERS_AT_ONCE,
+                  LEADER_STEPPED_DOWN, OLDER_TERM_NOT_COMMITTED]),
+            world("3 servers · terms <= 3 · timeouts <= 3",
+                &[SECOND_LEADER, ENTRY_TRUNCATED, NEXT_INDEX_DECREMENTED, OLDER_TERM_COMMITTED,
+                  OLDER_TERM_NOT_COMMITTED]),
+            world("3 servers · terms <= 3",
+                &[SECOND_LEADER, ENTRY_TRUNCATED, NEXT_INDEX_DECREMENTED, OLDER_TERM_COMMITTED,
+                  OLDER_TERM_NOT_COMMITTED]),
+            world("3 servers · terms <= 4 · timeouts <= 4",
+                &[SECOND_LEADER, ENTRY_TRUNCATED, NEXT_INDEX_DECREMENTED, OLDER_TERM_COMMITTED,
+                  OLDER_TERM_NOT_COMMITTED]),
+            world("3 servers · terms <= 2 · timeouts <= 3 · unreduced",
+                &[SECOND_LEADER, ENTRY_TRUNCATED]),
+        ],
+        deep: &[
+            world("3 servers · terms <= 4",
+                &[SECOND_LEADER, ENTRY_TRUNCATED, NEXT_INDEX_DECREMENTED, OLDER_TERM_COMMITTED,
+                  OLDER_TERM_NOT_COMMITTED]),
+        ],
+        walked: None,
+    },
+    Check {
+        name: "election-5",
+        explores: "five servers elect leaders",
+        why: "a candidate wins with fewer than three votes",
+        quick: &[
+            world("5 servers · terms <= 1",
+                &[LEADER_ELECTED, RIVAL_CANDIDATES, VOTE_CAST, NOOP_COMMITTED]),
+            world("5 servers · terms <= 2 · timeouts <= 2",
+                &[SECOND_LEADER, TWO_LEADERS_AT_ONCE, LEADER_STEPPED_DOWN, ENTRY_TRUNCATED]),
+        ],
+        deep: &[
+            world("5 servers · terms <= 2",
+                &[RIVAL_CANDIDATES, SECOND_LEADER, TWO_LEADERS_AT_ONCE, LEADER_STEPPED_DOWN, ENTRY_TRUNCATED]),
+        ],
+        walked: None,
+    },
+    Check {
+        name: "replication",
+        explores: "leaders replicate client commands, and new leaders take over",
+        why: "a new leader loses committed entries, or keeps conflicting ones",
+        quick: &[
+            world("3 servers · terms <= 1 · proposals <= 2",
+                &[NOOP_COMMITTED, COMMAND_COMMITTED, TWO_COMMANDS_COMMITTED, FOLLOWER_COMMITTED]),
+            world("3 servers · terms <= 2 · proposals <= 1",
+                &[SECOND_LEADER, COMMAND_COMMITTED, FOLLOWER_COMMITTED, ENTRY_TRUNCATED, NEXT_INDEX_DECREMENTED,
+                  OLDER_TERM_COMMITTED]),
+            world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · entries per message <= 2",
+                &[SECOND_LEADER, COMMAND_COMMITTED, FOLLOWER_COMMITTED, ENTRY_TRUNCATED, TWO_ENTRIES_MISSING]),
+            world("3 servers · terms <= 2 · heartbeats <= 1",
+                &[SECOND_LEADER, FOLLOWER_COMMITTED, ENTRY_TRUNCATED, NEXT_INDEX_DECREMENTED, OLDER_TERM_COMMITTED]),
+            world("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 1 · retries <= 1 · entries per message <= 2 · bag network",
+                &[COMMAND_COMMITTED, FOLLOWER_COMMITTED, TWO_ENTRIES_MISSING]),
+            world("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 1 · retries <= 1 · ordered network",
+                &[COMMAND_COMMITTED, FOLLOWER_COMMITTED]),
+            world("3 servers · terms <= 2 · proposals <= 2",
+                &[TWO_COMMANDS_COMMITTED, FOLLOWER_COMMITTED, ENTRY_TRUNCATED, NEXT_INDEX_DECREMENTED,
+                  OLDER_TERM_COMMITTED]),
+            world("3 servers · terms <= 2 · proposals <= 2 · entries per message <= 2",
+                &[TWO_COMMANDS_COMMITTED, FOLLOWER_COMMITTED, ENTRY_TRUNCATED, NEXT_INDEX_DECREMENTED,
+                  TWO_ENTRIES_MISSING]),
+            world("3 servers · terms <= 2 · proposals <= 1 · heartbeats <= 1 · entries per message <= 2",
+                &[COMMAND_COMMITTED, FOLLOWER_COMMITTED, ENTRY_TRUNCATED, NEXT_INDEX_DECREMENTED, TWO_ENTRIES_MISSING]),
+            world("3 servers · terms <= 1 · proposals <= 1 · unreduced",
+                &[COMMAND_COMMITTED, FOLLOWER_COMMITTED]),
+            world("2 servers · terms <= 3 · unreduced",
+                &[SECOND_LEADER, NEXT_INDEX_DECREMENTED]),
+        ],
+        deep: &[
+            world("3 servers · terms <= 4 · timeouts <= 4 · proposals <= 1",
+                &[COMMAND_COMMITTED, FOLLOWER_COMMITTED, ENTRY_TRUNCATED, NEXT_INDEX_DECREMENTED,
+                  OLDER_TERM_COMMITTED]),
+            world("3 servers · terms <= 3 · timeouts <= 3 · proposals <= 2",
+                &[TWO_COMMANDS_COMMITTED, FOLLOWER_COMMITTED, ENTRY_TRUNCATED, NEXT_INDEX_DECREMENTED,
+                  OLDER_TERM_COMMITTED]),
+            world("3 servers · terms <= 3 · timeouts <= 3 · proposals <= 1 · heartbeats <= 1",
+                &[COMMAND_COMMITTED, FOLLOWER_COMMITTED, ENTRY_TRUNCATED, NEXT_INDEX_DECREMENTED,
+                  OLDER_TERM_COMMITTED]),
+        ],
+        walked: None,
+    },
+    Check {
+        name: "replication-5",
+        explores: "five servers replicate client commands",
+        why: "an entry is committed, but fewer than three servers have stored it",
+        quick: &[
+            world("5 servers · terms <= 1 · proposals <= 2",
+                &[RIVAL_CANDIDATES, COMMAND_COMMITTED, TWO_COMMANDS_COMMITTED, FOLLOWER_COMMITTED]),
+        ],
+        deep: &[
+            world("5 servers · terms <= 2 · timeouts <= 2 · proposals <= 1",
+                &[SECOND_LEADER, COMMAND_COMMITTED, FOLLOWER_COMMITTED, ENTRY_TRUNCATED, NEXT_INDEX_DECREMENTED,
+                  OLDER_TERM_COMMITTED]),
+        ],
+        walked: None,
+    },
+    Check {
+        name: "crash",
+        explores: "servers crash and restart, and lose writes that were not synced",
+        why: "a server forgets a vote or an entry that it has acknowledged",
+        quick: &[
+            world("3 servers · terms <= 1 · crashes <= 1 · buffered disk",
+                &[LEADER_ELECTED, NOOP_COMMITTED, LEADER_CRASHED, UNSYNCED_WRITES_LOST, COMMIT_SURVIVED_CRASH]),
+            world("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 1 · crashes <= 1 · buffered disk",
+                &[COMMAND_COMMITTED, FOLLOWER_COMMITTED, LEADER_CRASHED, UNSYNCED_WRITES_LOST,
+                  COMMIT_SURVIVED_CRASH]),
+            world("3 servers · terms <= 1 · proposals <= 1 · crashes <= 1 · unreduced",
+                &[COMMAND_COMMITTED, FOLLOWER_COMMITTED, LEADER_CRASHED, COMMIT_SURVIVED_CRASH]),
+            world("3 servers · terms <= 2 · crashes <= 1",
+                &[SECOND_LEADER, LEADER_REELECTED, LEADER_CRASHED, COMMIT_SURVIVED_CRASH, ENTRY_TRUNCATED]),
+            world("3 servers · terms <= 2 · timeouts <= 2 · crashes <= 1 · buffered disk",
+                &[SECOND_LEADER, LEADER_REELECTED, LEADER_CRASHED, UNSYNCED_WRITES_LOST, COMMIT_SURVIVED_CRASH,
+                  ENTRY_TRUNCATED]),
+            world("3 servers · terms <= 2 · proposals <= 1 · crashes <= 1 · entries per message <= 2",
+                &[COMMAND_COMMITTED, LEADER_REELECTED, LEADER_CRASHED, COMMIT_SURVIVED_CRASH, ENTRY_TRUNCATED]),
+            world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · crashes <= 1 · buffered disk",
+                &[COMMAND_COMMITTED, SECOND_LEADER, LEADER_REELECTED, LEADER_CRASHED, UNSYNCED_WRITES_LOST,
+                  COMMIT_SURVIVED_CRASH, ENTRY_TRUNCATED]),
+            world("2 servers · 1 initial voters · terms <= 2 · timeouts <= 2 · proposals <= 1 · changes <= 1 · buffered disk · unreduced",
+                &[COMMAND_COMMITTED, LEARNER_JOINED]),
+            world("2 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · buffered disk · unreduced",
+                &[COMMAND_COMMITTED, FOLLOWER_COMMITTED, SECOND_LEADER]),
+            world("3 servers · terms <= 1 · timeouts <= 1 · crashes <= 1 · buffered disk · unreduced",
+                &[LEADER_ELECTED, NOOP_COMMITTED, UNSYNCED_WRITES_LOST, COMMIT_SURVIVED_CRASH]),
+        ],
+        deep: &[
+            world("3 servers · terms <= 3 · proposals <= 1 · crashes <= 1",
+                &[COMMAND_COMMITTED, LEADER_REELECTED, LEADER_CRASHED, COMMIT_SURVIVED_CRASH, ENTRY_TRUNCATED,
+                  OLDER_TERM_COMMITTED]),
+            world("3 servers · terms <= 2 · proposals <= 2 · heartbeats <= 1 · crashes <= 1",
+                &[TWO_COMMANDS_COMMITTED, LEADER_REELECTED, LEADER_CRASHED, COMMIT_SURVIVED_CRASH, ENTRY_TRUNCATED,
+                  NEXT_INDEX_DECREMENTED]),
+        ],
+        walked: None,
+    },
+    Check {
+        name: "crash-5",
+        explores: "one of five servers crashes and restarts",
+        why: "a restarted server votes twice in one term",
+        quick: &[
+            world("5 servers · terms <= 2 · timeouts <= 2 · crashes <= 1",
+                &[SECOND_LEADER, LEADER_REELECTED, LEADER_CRASHED, COMMIT_SURVIVED_CRASH, ENTRY_TRUNCATED]),
+        ],
+        deep: &[
+            world("5 servers · terms <= 1 · proposals <= 2 · crashes <= 1",
+                &[TWO_COMMANDS_COMMITTED, FOLLOWER_COMMITTED, LEADER_CRASHED, COMMIT_SURVIVED_CRASH]),
+            world("5 servers · terms <= 1 · timeouts <= 1 · proposals <= 1 · crashes <= 1 · buffered disk",
+                &[COMMAND_COMMITTED, FOLLOWER_COMMITTED, LEADER_CRASHED, UNSYNCED_WRITES_LOST,
+                  COMMIT_SURVIVED_CRASH]),
+        ],
+        walked: None,
+    },
+    Check {
+        name: "pre-vote",
+        explores: "servers ask for pre-votes before an election (dissertation 9.6)",
+        why: "a server that was cut off returns, and deposes a healthy leader",
+        quick: &[
+            world("3 servers · terms <= 2 · pre-vote",
+                &[PRE_VOTE_WON, PRE_VOTE_ABANDONED, LEADER_CONTACT_LOST, SECOND_LEADER, TWO_LEADERS_AT_ONCE,
+                  LEADER_STEPPED_DOWN, ENTRY_TRUNCATED]),
+            world("3 servers · terms <= 1 · crashes <= 1 · buffered disk · pre-vote",
+                &[PRE_VOTE_WON, PRE_VOTE_ABANDONED, LEADER_CONTACT_LOST, LEADER_CRASHED, UNSYNCED_WRITES_LOST,
+                  COMMIT_SURVIVED_CRASH]),
+            world("3 servers · terms <= 2 · timeouts <= 3 · proposals <= 1 · crashes <= 1 · pre-vote",
+                &[PRE_VOTE_WON, PRE_VOTE_ABANDONED, LEADER_CONTACT_LOST, COMMAND_COMMITTED, SECOND_LEADER,
+                  ENTRY_TRUNCATED, COMMIT_SURVIVED_CRASH]),
+            live_world("3 servers · terms <= 2 · timeouts <= 3 · pre-vote",
+                &[PRE_VOTE_WON, PRE_VOTE_ABANDONED, SECOND_LEADER, ENTRY_TRUNCATED],
+                &[LEADER_EMERGES, MAJORITY_SUFFICES, REJOIN_DOES_NOT_DISRUPT, DEAF_SERVER_CANNOT_DEPOSE,
+                  CUT_LINK_CANNOT_DEPOSE]),
+        ],
+        deep: &[
+            world("3 servers · terms <= 2 · proposals <= 1 · pre-vote",
+                &[PRE_VOTE_WON, PRE_VOTE_ABANDONED, LEADER_CONTACT_LOST, COMMAND_COMMITTED, SECOND_LEADER,
+                  ENTRY_TRUNCATED]),
+        ],
+        walked: None,
+    },
+    Check {
+        name: "check-quorum",
+        explores: "leaders without a majority or with a stalled disk step down (dissertation 6.2)",
+        why: "a leader that can no longer commit blocks the cluster",
+        quick: &[
+            world("3 servers · terms <= 2 · check-quorum",
+                &[STEPPED_DOWN_IN_TERM, SECOND_LEADER, TWO_LEADERS_AT_ONCE, ENTRY_TRUNCATED]),
+            world("3 servers · terms <= 2 · timeouts <= 2 · buffered disk · check-quorum",
+                &[STEPPED_DOWN_IN_TERM, SECOND_LEADER, ENTRY_TRUNCATED]),
+            world("3 servers · terms <= 2 · timeouts <= 3 · crashes <= 1 · pre-vote · check-quorum · disregard-votes",
+                &[PRE_VOTE_WON, LEADER_CONTACT_LOST, SECOND_LEADER, ENTRY_TRUNCATED, COMMIT_SURVIVED_CRASH]),
+            live_world("3 servers · terms <= 1 · proposals <= 1 · check-quorum",
+                &[STEPPED_DOWN_IN_TERM, COMMAND_COMMITTED],
+                &[LEADER_EMERGES, MAJORITY_SUFFICES, STALLED_DISK_REPLACED]),
+            live_world("5 servers · terms <= 1 · timeouts <= 1 · pre-vote · check-quorum",
+                &[PRE_VOTE_WON, STEPPED_DOWN_IN_TERM],
+                &[ONE_LINK_LEADER_REPLACED]),
+        ],
+        deep: &[
+            world("3 servers · terms <= 2 · pre-vote · check-quorum · disregard-votes",
+                &[PRE_VOTE_WON, PRE_VOTE_ABANDONED, LEADER_CONTACT_LOST, STEPPED_DOWN_IN_TERM, SECOND_LEADER,
+                  ENTRY_TRUNCATED]),
+        ],
+        walked: None,
+    },
+    Check {
+        name: "transfer",
+        explores: "a leader transfers leadership to another server (dissertation 3.10)",
+        why: "the old leader still accepts commands after the new one is elected",
+        quick: &[
+            world("3 servers · terms <= 2 · transfers <= 1",
+                &[TRANSFER_ABANDONED, SECOND_LEADER, ENTRY_TRUNCATED]),
+            live_world("3 servers · terms <= 2 · timeouts <= 2 · transfers <= 1 · pre-vote · disregard-votes",
+                &[TRANSFERRED, TRANSFER_ABANDONED, SECOND_LEADER],
+                &[LEADER_EMERGES, TRANSFER_SUCCEEDS]),
+            live_world("2 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · transfers <= 1 · pre-vote · disregard-votes",
+                &[TRANSFERRED, TRANSFER_ABANDONED, SECOND_LEADER],
+                &[LEADER_EMERGES, TRANSFER_SUCCEEDS]),
+            world("3 servers · terms <= 3 · timeouts <= 1 · transfers <= 2",
+                &[TRANSFER_ABANDONED, SECOND_LEADER, LEADER_REELECTED]),
+        ],
+        deep: &[
+            world("3 servers · terms <= 3 · timeouts <= 3 · proposals <= 1 · transfers <= 1",
+                &[TRANSFER_ABANDONED, COMMAND_COMMITTED, SECOND_LEADER, ENTRY_TRUNCATED]),
+        ],
+        walked: None,
+    },
+    Check {
+        name: "membership",
+        explores: "servers join, become voters and leave, one change at a time (dissertation 4.1 to 4.3)",
+        why: "two configurations elect two leaders",
+        quick: &[
+            world("3 servers · 2 initial voters · terms <= 3 · timeouts <= 3 · changes <= 2",
+                &[LEARNER_JOINED, LEARNER_PROMOTED, VOTER_LEFT, TWO_CHANGES_COMMITTED, LEADER_REMOVED_ITSELF,
+                  NEW_SERVER_LED]),
+            world("3 servers · terms <= 2 · timeouts <= 2 · changes <= 2 · entries per message <= 2",
+                &[VOTER_LEFT, TWO_CHANGES_COMMITTED, CHANGE_ROLLED_BACK, LEADER_REMOVED_ITSELF, SECOND_LEADER]),
+            world("4 servers · 3 initial voters · terms <= 2 · timeouts <= 2 · changes <= 1",
+                &[LEARNER_JOINED, VOTER_LEFT, CHANGE_COMMITTED, CHANGE_ROLLED_BACK, LEADER_REMOVED_ITSELF,
+                  SECOND_LEADER]),
+            world("4 servers · terms <= 2 · timeouts <= 2 · changes <= 1",
+                &[VOTER_LEFT, CHANGE_COMMITTED, CHANGE_ROLLED_BACK, LEADER_REMOVED_ITSELF, SECOND_LEADER]),
+            world("5 servers · 4 initial voters · terms <= 1 · timeouts <= 1 · changes <= 2",
+                &[LEARNER_JOINED, LEARNER_PROMOTED, VOTER_LEFT, TWO_CHANGES_COMMITTED, LEADER_REMOVED_ITSELF]),
+            world("3 servers · terms <= 2 · timeouts <= 2 · crashes <= 1 · changes <= 1",
+                &[VOTER_LEFT, CHANGE_COMMITTED, CHANGE_ROLLED_BACK, LEADER_REMOVED_ITSELF, LEADER_REELECTED,
+                  COMMIT_SURVIVED_CRASH]),
+            world("3 servers · 2 initial voters · terms <= 1 · timeouts <= 1 · crashes <= 1 · changes <= 2 · buffered disk",
+                &[LEARNER_JOINED, LEARNER_PROMOTED, VOTER_LEFT, TWO_CHANGES_COMMITTED, UNSYNCED_WRITES_LOST,
+                  COMMIT_SURVIVED_CRASH]),
+            live_world("3 servers · 2 initial voters · terms <= 2 · timeouts <= 2 · changes <= 2 · disregard-votes",
+                &[LEARNER_PROMOTED, VOTER_LEFT],
+                &[LEADER_EMERGES, MAJORITY_SUFFICES, MAJORITY_SUFFICES_WITHOUT_N1, LEADERSHIP_STABLE]),
+            world("3 servers · terms <= 2 · timeouts <= 1 · transfers <= 1 · changes <= 1",
+                &[VOTER_LEFT, CHANGE_COMMITTED, SECOND_LEADER]),
+            world("3 servers · terms <= 2 · timeouts <= 2 · changes <= 1 · reads <= 1",
+                &[VOTER_LEFT, CHANGE_COMMITTED, READ_AFTER_ROUND, READ_AT_REPLACED_LEADER]),
+            world("2 servers · terms <= 2 · timeouts <= 2 · changes <= 3 · unreduced",
+                &[VOTER_LEFT, LEARNER_JOINED, LEARNER_PROMOTED, TWO_CHANGES_COMMITTED]),
+            world("3 servers · terms <= 2 · timeouts <= 2 · changes <= 1 · reads <= 1 · clock ticks <= 1 · skew <= 1 · lease reads (promise 3, drift 2)",
+                &[VOTER_LEFT, CHANGE_COMMITTED, READ_WITHOUT_ROUND, SECOND_LEADER]),
+            live_world("2 servers · terms <= 1 · timeouts <= 1 · crashes <= 1 · changes <= 1 · disregard-votes",
+                &[VOTER_LEFT],
+                &[LEADER_EMERGES]),
+            live_world("3 servers · 2 initial voters · terms <= 1 · timeouts <= 1 · changes <= 2 · disregard-votes",
+                &[LEARNER_PROMOTED, VOTER_LEFT, TWO_CHANGES_COMMITTED],
+                &[LEADER_EMERGES, READS_ANSWERED]),
+            world("3 servers · terms <= 1 · timeouts <= 1 · changes <= 1 · unreduced",
+                &[VOTER_LEFT, CHANGE_COMMITTED]),
+            world("2 servers · terms <= 2 · timeouts <= 1 · heartbeats <= 1 · transfers <= 1 · changes <= 1 · reads <= 1 · lease reads (promise 3, drift 2)",
+                &[VOTER_LEFT, READ_WITHOUT_ROUND, LEASE_GIVEN_UP, SECOND_LEADER]),
+        ],
+        deep: &[
+            world("4 servers · 3 initial voters · terms <= 2 · timeouts <= 2 · changes <= 2",
+                &[LEARNER_PROMOTED, VOTER_LEFT, TWO_CHANGES_COMMITTED, CHANGE_ROLLED_BACK, LEADER_REMOVED_ITSELF,
+                  NEW_SERVER_LED]),
+            world("4 servers · terms <= 2 · timeouts <= 2 · changes <= 2",
+                &[VOTER_LEFT, TWO_CHANGES_COMMITTED, CHANGE_ROLLED_BACK, LEADER_REMOVED_ITSELF, SECOND_LEADER]),
+            world("3 servers · 2 initial voters · terms <= 2 · timeouts <= 2 · crashes <= 1 · changes <= 2 · buffered disk",
+                &[VOTER_LEFT, TWO_CHANGES_COMMITTED, CHANGE_ROLLED_BACK, NEW_SERVER_LED, UNSYNCED_WRITES_LOST,
+                  COMMIT_SURVIVED_CRASH]),
+        ],
+        walked: Some(
+            world("5 servers · 3 initial voters · terms <= 3 · timeouts <= 4 · crashes <= 2 · changes <= 8",
+                &[LEARNER_JOINED, LEARNER_PROMOTED, VOTER_LEFT, TWO_CHANGES_COMMITTED, CHANGE_ROLLED_BACK,
+                  LEADER_REMOVED_ITSELF, NEW_SERVER_LED, COMMIT_SURVIVED_CRASH, GREW_AND_SHRANK])
+        ),
+    },
+    Check {
+        name: "snapshots",
+        explores: "servers compact logs and send snapshots to lagging followers (§7, dissertation 5)",
+        why: "a snapshot replaces entries that it does not contain",
+        quick: &[
+            world("2 servers · 1 initial voters · terms <= 1 · timeouts <= 1 · proposals <= 1 · retries <= 1 · changes <= 2 · compactions <= 1 · unreduced",
+                &[LOG_COMPACTED, SNAPSHOT_PART_RECEIVED, SNAPSHOT_INSTALLED, LEARNER_PROMOTED]),
+            world("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 1 · retries <= 1 · compactions <= 1 · unreduced",
+                &[LOG_COMPACTED, SNAPSHOT_PART_RECEIVED, SNAPSHOT_INSTALLED]),
+            world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · retries <= 1 · compactions <= 1",
+                &[LOG_COMPACTED, SNAPSHOT_PART_RECEIVED, SNAPSHOT_INSTALLED, SNAPSHOT_REPLACED_LOG,
+                  COMPACTED_SERVER_ELECTED, COMMITTED_AFTER_SNAPSHOT]),
+            world("3 servers · terms <= 1 · timeouts <= 1 · retries <= 1 · crashes <= 1 · compactions <= 1 · buffered disk",
+                &[LOG_COMPACTED, SNAPSHOT_INSTALLED, RESTARTED_FROM_SNAPSHOT, UNSYNCED_WRITES_LOST]),
+            world("3 servers · 2 initial voters · terms <= 1 · timeouts <= 1 · changes <= 2 · compactions <= 1",
+                &[LOG_COMPACTED, SNAPSHOT_INSTALLED, CHANGE_COMPACTED, CONFIGURATION_IN_SNAPSHOT, LEARNER_PROMOTED]),
+            world("3 servers · terms <= 2 · timeouts <= 2 · crashes <= 1 · compactions <= 1",
+                &[LOG_COMPACTED, SNAPSHOT_INSTALLED, RESTARTED_FROM_SNAPSHOT, COMPACTED_SERVER_ELECTED]),
+            world("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 1 · resends <= 1 · retries <= 1 · crashes <= 1 · compactions <= 1",
+                &[LOG_COMPACTED, SNAPSHOT_PART_RECEIVED, SNAPSHOT_INSTALLED, RESTARTED_FROM_SNAPSHOT,
+                  DUPLICATE_SKIPPED]),
+            live_world("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 1 · retries <= 1 · compactions <= 1",
+                &[LOG_COMPACTED, SNAPSHOT_PART_RECEIVED, SNAPSHOT_INSTALLED],
+                &[LEADER_EMERGES, MAJORITY_SUFFICES]),
+            world("3 servers · terms <= 1 · timeouts <= 1 · heartbeats <= 1 · retries <= 1 · compactions <= 1 · reads <= 1 · check-quorum",
+                &[LOG_COMPACTED, SNAPSHOT_INSTALLED, READ_AFTER_ROUND, LEADER_STEPPED_DOWN]),
+            world("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 2 · retries <= 2 · compactions <= 2",
+                &[LOG_COMPACTED, SNAPSHOT_PART_RECEIVED, SNAPSHOT_INSTALLED]),
+            world("3 servers · terms <= 2 · timeouts <= 2 · retries <= 1 · compactions <= 2",
+                &[LOG_COMPACTED, SNAPSHOT_PART_RECEIVED, SNAPSHOT_INSTALLED, COMPACTED_SERVER_ELECTED]),
+        ],
+        deep: &[
+            world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · retries <= 1 · compactions <= 2",
+                &[LOG_COMPACTED, SNAPSHOT_PART_RECEIVED, SNAPSHOT_INSTALLED, SNAPSHOT_REPLACED_LOG,
+                  COMPACTED_SERVER_ELECTED, COMMITTED_AFTER_SNAPSHOT]),
+            world("3 servers · terms <= 2 · timeouts <= 2 · retries <= 1 · crashes <= 1 · compactions <= 1 · buffered disk",
+                &[LOG_COMPACTED, SNAPSHOT_INSTALLED, RESTARTED_FROM_SNAPSHOT, COMPACTED_SERVER_ELECTED,
+                  UNSYNCED_WRITES_LOST]),
+            world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · retries <= 1 · compactions <= 1 · pre-vote · check-quorum",
+                &[LOG_COMPACTED, SNAPSHOT_PART_RECEIVED, SNAPSHOT_INSTALLED, COMPACTED_SERVER_ELECTED,
+                  COMMITTED_AFTER_SNAPSHOT]),
+            world("3 servers · 2 initial voters · terms <= 2 · timeouts <= 2 · changes <= 2 · compactions <= 1",
+                &[LOG_COMPACTED, SNAPSHOT_INSTALLED, CHANGE_COMPACTED, CONFIGURATION_IN_SNAPSHOT, LEARNER_PROMOTED]),
+        ],
+        walked: None,
+    },
+    Check {
+        name: "reads",
+        explores: "leaders answer reads with ReadIndex and through the log (dissertation 6.4)",
+        why: "a replaced leader does not know it yet, and returns stale data",
+        quick: &[
+            world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · reads <= 1",
+                &[READ_AFTER_ROUND, READ_WAITED_FOR_NOOP, READ_AT_REPLACED_LEADER, COMMAND_COMMITTED,
+                  SECOND_LEADER, ENTRY_TRUNCATED]),
+            world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · reads <= 2",
+                &[READ_AFTER_ROUND, TWO_READS_AT_ONCE, READ_WAITED_FOR_NOOP, READ_AT_REPLACED_LEADER,
+                  COMMAND_COMMITTED]),
+            world("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 1 · reads <= 1 · buffered disk",
+                &[READ_AFTER_ROUND, READ_WAITED_FOR_NOOP, COMMAND_COMMITTED]),
+            world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · reads <= 1 · log reads",
+                &[READ_THROUGH_LOG, COMMAND_COMMITTED, SECOND_LEADER, ENTRY_TRUNCATED]),
+            world("3 servers · terms <= 1 · reads <= 2 · unreduced",
+                &[READ_AFTER_ROUND, TWO_READS_AT_ONCE, READ_WAITED_FOR_NOOP]),
+            live_world("3 servers · terms <= 1 · reads <= 1",
+                &[READ_AFTER_ROUND, READ_WAITED_FOR_NOOP],
+                &[LEADER_EMERGES, READS_ANSWERED]),
+            live_world("3 servers · terms <= 1 · reads <= 1 · log reads",
+                &[READ_THROUGH_LOG],
+                &[LEADER_EMERGES, READS_ANSWERED]),
+        ],
+        deep: &[
+            world("3 servers · terms <= 3 · timeouts <= 3 · proposals <= 1 · reads <= 1",
+                &[READ_AFTER_ROUND, READ_WAITED_FOR_NOOP, READ_AT_REPLACED_LEADER, COMMAND_COMMITTED,
+                  OLDER_TERM_COMMITTED]),
+            world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · crashes <= 1 · reads <= 1",
+                &[READ_AFTER_ROUND, READ_WAITED_FOR_NOOP, READ_AT_REPLACED_LEADER, COMMAND_COMMITTED,
+                  LEADER_CRASHED, COMMIT_SURVIVED_CRASH]),
+        ],
+        walked: None,
+    },
+    Check {
+        name: "lease",
+        explores: "leaders answer reads from a lease, while clocks drift (dissertation 6.4.1)",
+        why: "a lease lasts longer than the promise behind it, and a read is stale",
+        quick: &[
+            world("3 servers · terms <= 2 · timeouts <= 2 · reads <= 1 · clock ticks <= 3 · skew <= 1 · lease reads (promise 3, drift 2)",
+                &[READ_WITHOUT_ROUND, LEASE_EXPIRED, READ_AT_REPLACED_LEADER, SECOND_LEADER]),
+            world("3 servers · terms <= 2 · timeouts <= 1 · transfers <= 1 · reads <= 1 · clock ticks <= 1 · skew <= 1 · lease reads (promise 3, drift 2)",
+                &[READ_WITHOUT_ROUND, LEASE_EXPIRED, LEASE_GIVEN_UP, SECOND_LEADER]),
+            world("3 servers · terms <= 1 · timeouts <= 1 · crashes <= 1 · reads <= 1 · clock ticks <= 3 · skew <= 1 · lease reads (promise 3, drift 2)",
+                &[READ_WITHOUT_ROUND, LEASE_EXPIRED, PROMISE_KEPT_AFTER_RESTART, COMMIT_SURVIVED_CRASH]),
+            world("3 servers · terms <= 2 · timeouts <= 2 · crashes <= 1 · reads <= 1 · clock ticks <= 3 · skew <= 1 · lease reads (promise 3, drift 2) · restarts with index reads",
+                &[READ_WITHOUT_ROUND, LEASE_EXPIRED, LONGER_PROMISE_KEPT, OLD_PROMISE_EXPIRED, SECOND_LEADER]),
+            live_world("3 servers · terms <= 1 · timeouts <= 1 · reads <= 1 · lease reads (promise 3, drift 2)",
+                &[READ_WITHOUT_ROUND],
+                &[LEADER_EMERGES, TRANSFER_SUCCEEDS, READS_ANSWERED, LEASE_ANSWERS_READS, DEAF_SERVER_CANNOT_DEPOSE]),
+            world("2 servers · terms <= 2 · timeouts <= 2 · heartbeats <= 1 · crashes <= 1 · reads <= 1 · clock ticks <= 3 · skew <= 1 · lease reads (promise 3, drift 2) · restarts with index reads",
+                &[READ_WITHOUT_ROUND, LEASE_EXPIRED, LONGER_PROMISE_KEPT, OLD_PROMISE_EXPIRED]),
+        ],
+        deep: &[
+            world("3 servers · terms <= 2 · timeouts <= 2 · crashes <= 1 · reads <= 1 · clock ticks <= 3 · skew <= 1 · lease reads (promise 3, drift 2) · restarts with lease reads (promise 4, drift 2)",
+                &[READ_WITHOUT_ROUND, LEASE_EXPIRED, PROMISE_KEPT_AFTER_RESTART, SECOND_LEADER]),
+            world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · reads <= 1 · clock ticks <= 3 · skew <= 1 · lease reads (promise 3, drift 2)",
+                &[READ_WITHOUT_ROUND, LEASE_EXPIRED, READ_AT_REPLACED_LEADER, SECOND_LEADER, COMMAND_COMMITTED]),
+            world("3 servers · terms <= 2 · timeouts <= 2 · heartbeats <= 1 · reads <= 1 · clock ticks <= 3 · skew <= 1 · lease reads (promise 3, drift 2)",
+                &[READ_WITHOUT_ROUND, LEASE_EXPIRED, READ_AT_REPLACED_LEADER, SECOND_LEADER]),
+            world("3 servers · terms <= 2 · timeouts <= 2 · reads <= 1 · clock ticks <= 5 · skew <= 2 · lease reads (promise 5, drift 4)",
+                &[READ_WITHOUT_ROUND, LEASE_EXPIRED, READ_AT_REPLACED_LEADER, SECOND_LEADER]),
+        ],
+        walked: None,
+    },
+    Check {
+        name: "sessions",
+        explores: "clients retry commands that were not answered (dissertation 6.3)",
+        why: "a retried command is executed twice",
+        quick: &[
+            world("3 servers · terms <= 1 · proposals <= 1 · resends <= 1",
+                &[DUPLICATE_SKIPPED, RETRY_ANSWERED, FOLLOWER_COMMITTED]),
+            world("2 servers · terms <= 2 · timeouts <= 2 · proposals <= 4 · resends <= 1",
+                &[DUPLICATE_SKIPPED, RETRY_ANSWERED, RETRY_AT_NEW_LEADER, SECOND_LEADER]),
+            world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · resends <= 1",
+                &[DUPLICATE_SKIPPED, RETRY_ANSWERED, RETRY_AT_NEW_LEADER, SECOND_LEADER, ENTRY_TRUNCATED]),
+            world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · resends <= 1 · crashes <= 1",
+                &[DUPLICATE_SKIPPED, RETRY_AT_NEW_LEADER, RETRY_AFTER_CRASH, LEADER_CRASHED, COMMIT_SURVIVED_CRASH,
+                  ENTRY_TRUNCATED]),
+            world("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 1 · resends <= 1 · crashes <= 1 · buffered disk",
+                &[DUPLICATE_SKIPPED, RETRY_ANSWERED, LEADER_CRASHED, UNSYNCED_WRITES_LOST, COMMIT_SURVIVED_CRASH]),
+        ],
+        deep: &[
+            world("3 servers · terms <= 3 · timeouts <= 3 · proposals <= 1 · resends <= 1",
+                &[DUPLICATE_SKIPPED, RETRY_ANSWERED, RETRY_AT_NEW_LEADER, ENTRY_TRUNCATED, OLDER_TERM_COMMITTED]),
+            world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · resends <= 2 · crashes <= 1",
+                &[DUPLICATE_SKIPPED, RETRY_ANSWERED, RETRY_AT_NEW_LEADER, RETRY_AFTER_CRASH, LEADER_CRASHED,
+                  ENTRY_TRUNCATED]),
+        ],
+        walked: None,
+    },
+    Check {
+        name: "calm",
+        explores: "faults stop, and the cluster recovers (bounded liveness)",
+        why: "no leader is elected, although no more faults happen",
+        quick: &[
+            live_world("3 servers · terms <= 2 · proposals <= 1",
+                &[SECOND_LEADER, COMMAND_COMMITTED, ENTRY_TRUNCATED],
+                &[LEADER_EMERGES, MAJORITY_SUFFICES]),
+            live_world("3 servers · terms <= 2 · crashes <= 1",
+                &[SECOND_LEADER, LEADER_CRASHED, ENTRY_TRUNCATED],
+                &[LEADER_EMERGES, MAJORITY_SUFFICES]),
+            live_world("3 servers · terms <= 2 · timeouts <= 2 · disregard-votes",
+                &[SECOND_LEADER, LEADER_CONTACT_LOST],
+                &[LEADER_EMERGES, MAJORITY_SUFFICES, DEAF_SERVER_CANNOT_DEPOSE, LOST_ENTRIES_RESENT]),
+        ],
+        deep: &[
+            live_world("3 servers · terms <= 3 · timeouts <= 3 · proposals <= 1",
+                &[SECOND_LEADER, COMMAND_COMMITTED, ENTRY_TRUNCATED],
+                &[LEADER_EMERGES, MAJORITY_SUFFICES]),
+        ],
+        walked: None,
+    },
+];
+
+/// Returns a world in which only safety properties are tested.
+const fn world(bounds: &'static str, witnesses: &'static [&'static str]) -> Scope {
+    live_world(bounds, witnesses, &[])
+}
+
+/// Returns a world in which liveness properties are tested too.
+const fn live_world(
+    bounds: &'static str,
+    witnesses: &'static [&'static str],
+    liveness: &'static [&'static str],
+) -> Scope {
+    Scope { bounds, witnesses, liveness }
+}
+
+/// Returns the check with this name.
+pub fn named(name: &str) -> Option<&'static Check> {
+    CHECKS.iter().find(|check| check.name == name)
+}
+
+impl Check {
+    /// Returns the worlds of one tier.
+    pub fn scopes(&self, tier: Tier) -> &'static [Scope] {
+        match tier {
+            Tier::Quick => self.quick,
+            Tier::Deep => self.deep,
+        }
+    }
+
+    /// Returns the world for random walks.
+    pub fn walked(&self) -> Scope {
+        self.walked.unwrap_or(self.deep[self.deep.len() - 1])
+    }
+
+    /// Returns all worlds, including the one for random walks.
+    pub fn worlds(&self) -> impl Iterator<Item = &Scope> {
+        self.quick.iter().chain(self.deep).chain(&self.walked)
+    }
+}
+
+impl Scope {
+    /// Parses the bounds.
+    ///
+    /// # Panics
+    ///
+    /// Panics if they are malformed. A test parses the bounds of every world.
+    pub fn bounds(&self) -> Bounds {
+        self.bounds.parse().expect("bounds in the catalogue are valid")
+    }
+
+    /// Looks up the witnesses by name: the situations that the search must reach.
+    ///
+    /// # Panics
+    ///
+    /// Panics if a name is unknown. A test looks up the names of every world.
+    pub fn witnesses(&self) -> Vec<&'static Witness> {
+        self.witnesses
+            .iter()
+            .map(|name| Witness::named(name).expect("witnesses in the catalogue exist"))
+            .collect()
+    }
+
+    /// Looks up the liveness properties.
+    ///
+    /// # Panics
+    ///
+    /// Panics if a name is unknown. A test looks up the names of every world.
+    pub fn liveness(&self) -> Vec<&'static Property> {
+        self.liveness
+            .iter()
+            .map(|name| Property::named(name).expect("properties in the catalogue exist"))
+            .collect()
+    }
+}
+
+// Witnesses: elections, replication and crashes.
+const LEADER_ELECTED: &str = "a leader was elected";
+const RIVAL_CANDIDATES: &str = "two servers campaigned in the same term";
+const SECOND_LEADER: &str = "two servers led, in different terms";
+const TWO_LEADERS_AT_ONCE: &str = "two leaders at once, of different terms";
+const LEADER_STEPPED_DOWN: &str = "a leader stepped down";
+const VOTE_CAST: &str = "a vote was cast for another server";
+const NOOP_COMMITTED: &str = "a no-op was committed";
+const COMMAND_COMMITTED: &str = "a command was committed";
+const TWO_COMMANDS_COMMITTED: &str = "two commands were committed";
+const FOLLOWER_COMMITTED: &str = "a follower learned of a commit";
+const ENTRY_TRUNCATED: &str = "an entry was truncated";
+const NEXT_INDEX_DECREMENTED: &str = "a leader decremented nextIndex";
+const OLDER_TERM_COMMITTED: &str = "an entry from an earlier term was committed";
+const OLDER_TERM_NOT_COMMITTED: &str = "an entry from an earlier term was on a majority, but not committed";
+const TWO_ENTRIES_MISSING: &str = "a follower lacked two entries";
+const LEADER_CRASHED: &str = "a leader crashed";
+const LEADER_REELECTED: &str = "a server led in two terms";
+const UNSYNCED_WRITES_LOST: &str = "a crash lost unsynced writes";
+const COMMIT_SURVIVED_CRASH: &str = "a committed entry survived a crash";
+
+// Witnesses: pre-vote, check-quorum and leadership transfer.
+const PRE_VOTE_WON: &str = "a pre-candidate became a candidate";
+const PRE_VOTE_ABANDONED: &str = "a pre-candidate gave up and followed a leader";
+const LEADER_CONTACT_LOST: &str = "a follower lost its leader";
+const STEPPED_DOWN_IN_TERM: &str = "a leader stepped down without a new term";
+const TRANSFERRED: &str = "a follower campaigned without a pre-vote";
+const TRANSFER_ABANDONED: &str = "a leadership transfer was abandoned";
+
+// Witnesses: membership.
+const LEARNER_JOINED: &str = "a learner joined";
+const LEARNER_PROMOTED: &str = "a learner became a voter";
+const VOTER_LEFT: &str = "a voter left";
+const CHANGE_COMMITTED: &str = "a configuration change was committed";
+const TWO_CHANGES_COMMITTED: &str = "two configuration changes were committed";
+const CHANGE_ROLLED_BACK: &str = "a configuration change was rolled back";
+const LEADER_REMOVED_ITSELF: &str = "a leader committed its own removal";
+const NEW_SERVER_LED: &str = "a server that joined later became leader";
+
+// Witnesses: reads and leases.
+const READ_AFTER_ROUND: &str = "a read was answered after a heartbeat round";
+const TWO_READS_AT_ONCE: &str = "two reads waited at once";
+const READ_WAITED_FOR_NOOP: &str = "a read waited for the no-op";
+const READ_THROUGH_LOG: &str = "a read was answered through the log";
+const READ_AT_REPLACED_LEADER: &str = "a replaced leader received a read";
+const READ_WITHOUT_ROUND: &str = "a read was answered without a heartbeat round";
+const LEASE_EXPIRED: &str = "a lease expired";
+const LEASE_GIVEN_UP: &str = "a leader gave up its lease early";
+const PROMISE_KEPT_AFTER_RESTART: &str = "a restarted server kept its lease promise";
+const LONGER_PROMISE_KEPT: &str = "a server restarted with other settings and kept its longer lease promise";
+const OLD_PROMISE_EXPIRED: &str = "a lease promise from before a restart expired";
+
+// Witnesses: snapshots.
+const LOG_COMPACTED: &str = "a log was compacted";
+const SNAPSHOT_PART_RECEIVED: &str = "a follower received part of a snapshot";
+const SNAPSHOT_INSTALLED: &str = "a snapshot was installed";
+const SNAPSHOT_REPLACED_LOG: &str = "a snapshot replaced a conflicting log";
+const RESTARTED_FROM_SNAPSHOT: &str = "a server restarted from a snapshot";
+const COMPACTED_SERVER_ELECTED: &str = "a server with a compacted log was elected";
+const GREW_AND_SHRANK: &str = "a cluster grew from three voters to five and shrank again, under two leaders";
+const COMMITTED_AFTER_SNAPSHOT: &str = "a follower with a snapshot learned of a commit";
+const CHANGE_COMPACTED: &str = "a configuration change was compacted";
+const CONFIGURATION_IN_SNAPSHOT: &str = "a snapshot brought a new configuration";
+
+// Witnesses: client retries.
+const DUPLICATE_SKIPPED: &str = "a command was committed twice and executed once";
+const RETRY_ANSWERED: &str = "the session table answered a retry";
+const RETRY_AT_NEW_LEADER: &str = "a client retried at another leader";
+const RETRY_AFTER_CRASH: &str = "a session table rebuilt after a crash answered a retry";
+
+// Liveness properties.
+const LEADER_EMERGES: &str = "a leader emerges";
+const MAJORITY_SUFFICES: &str = "a majority suffices";
+const MAJORITY_SUFFICES_WITHOUT_N1: &str = "a majority suffices without n1";
+const LEADERSHIP_STABLE: &str = "leadership is stable";
+const REJOIN_DOES_NOT_DISRUPT: &str = "a rejoining server does not disrupt the leader";
+const DEAF_SERVER_CANNOT_DEPOSE: &str = "a server that receives nothing cannot depose the leader";
+const CUT_LINK_CANNOT_DEPOSE: &str = "one cut link cannot depose the leader";
+const STALLED_DISK_REPLACED: &str = "a leader with a stalled disk is replaced";
+const ONE_LINK_LEADER_REPLACED: &str = "a leader with one working link is replaced";
+const LOST_ENTRIES_RESENT: &str = "lost entries are sent again";
+const TRANSFER_SUCCEEDS: &str = "a leadership transfer succeeds";
+const READS_ANSWERED: &str = "reads are answered";
+const LEASE_ANSWERS_READS: &str = "a lease answers reads";

@@ -1,0 +1,140 @@
+//! The gallery: what breaks without each rule of Raft.
+//!
+//! Every entry disables one rule, names the property that is violated without it, and gives a small world that shows
+//! it. Each of these bugs has happened in real systems or is described in the literature; the entry links to the
+//! reports.
+//!
+//! An entry is the header of `counterexamples/NAME.trace`, and the steps below it are the shortest execution, which
+//! `check weaken NAME` finds. The files are embedded when the program is built. Known bugs that the model cannot show
+//! have no trace: [`UNREACHABLE`] lists them.
+//!
+//! # Adding an entry
+//!
+//! 1. Add a [`Rule`](raftlab_core::Rule) to the core, or a [`HostBug`](raftlab_model::HostBug) to the model. A test fails
+//!    until it has an entry.
+//! 2. Create `counterexamples/NAME.trace` with only a header. Values start in column 11, and two spaces separate their
+//!    parts:
+//!
+//!    ```text
+//!    # Pre-votes are counted as votes, and one term has two leaders.
+//!    format    1
+//!    rule      pre-votes-are-no-votes
+//!    bug       prevote-counted-as-vote
+//!    order     liveness 9
+//!    way       rule
+//!    violates  Election Safety
+//!    seen in   canonical/raft#196  https://github.com/canonical/raft/issues/196
+//!    bounds    3 servers · terms <= 1 · pre-vote
+//!    ```
+//!
+//! 3. Run `cargo run --bin check -- weaken NAME --write`. It adds the steps and the figures of the search, and updates
+//!    `counterexamples/README.md`. Do the same after editing a header: `--write` writes the header that the program was
+//!    built with.
+//!
+//! | key | value |
+//! |---|---|
+//! | `rule` | Name of the file. For a host bug, `NAME  SECTION: STATEMENT`; a rule of the core has those two already. |
+//! | `bug` | Name of the bug that the linked reports have in common. |
+//! | `order` | Topic, and position within it. Entries with the same position are sorted by name. |
+//! | `way` | `rule` disables the rule of the same name, and `rule  commit-own-term` another one. `host  AckBeforeSync` adds that host bug. |
+//! | `violates` | Name of the property. |
+//! | `next` | Optional: the consequence after the last step, if that step does not show the harm yet. |
+//! | `seen in` | Name and address of a report of the bug. One line for each report. |
+//! | `published` | Optional: states and time that another model checker needed to find the bug. |
+//! | `bounds` | Bounds of the world, as small as possible. |
+//! | `found`, `rule on` | Figures of the searches without and with the rule. `--write` adds them. |
+
+mod code;
+mod entry;
+mod index;
+mod unreachable;
+
+use std::sync::LazyLock;
+
+use raftlab_model::{Bounds, Property, Setup, Weakening};
+
+use crate::trace::Header;
+pub use code::{Code, code};
+pub use index::index;
+pub use unreachable::{UNREACHABLE, Unreachable};
+
+/// Name and text of each trace in `counterexamples/`, sorted by name.
+const TRACES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/traces.rs"));
+
+/// A rule of Raft, and what breaks without it.
+#[derive(Debug)]
+pub struct Counterexample {
+    /// Name of the rule.
+    pub name: &'static str,
+    /// Name of the bug that the linked reports have in common.
+    pub bug: &'static str,
+    /// Way in which the rule is disabled.
+    pub weakening: Weakening,
+    /// Section that states the rule: § for the paper, D for the dissertation.
+    pub section: &'static str,
+    /// The rule, in one sentence.
+    pub statement: &'static str,
+    /// Effect of the missing rule, in one sentence.
+    pub title: &'static str,
+    /// Consequence that follows after the last step. Empty if the last step already shows the harm.
+    pub next: &'static str,
+    /// Name of the violated property.
+    pub property: &'static str,
+    /// Bounds of the world that shows the violation.
+    pub bounds: Bounds,
+    /// Text of the trace. Some executions take minutes to find again.
+    pub trace: &'static str,
+    /// Header of the trace, with the links to reports of the bug.
+    pub(crate) header: Header<'static>,
+    violated: &'static Property,
+    /// Position of the topic, and position within the topic.
+    order: (usize, u32),
+}
+
+/// Returns all entries: elections, replication, disks, liveness, membership, reads, snapshots, and client retries.
+///
+/// # Panics
+///
+/// Panics with file and line if a header is malformed. The tests therefore fail on such a build.
+pub fn all() -> impl Iterator<Item = &'static Counterexample> {
+    static ENTRIES: LazyLock<Result<Vec<Counterexample>, String>> = LazyLock::new(|| {
+        let parse = |&(name, trace)| {
+            Counterexample::parse(name, trace)
+                .map_err(|error| format!("counterexamples/{name}.trace: {error}"))
+        };
+        let mut entries = TRACES.iter().map(parse).collect::<Result<Vec<_>, _>>()?;
+        entries.sort_by_key(|entry| entry.order);
+        Ok(entries)
+    });
+    ENTRIES.as_ref().unwrap_or_else(|error| panic!("{error}")).iter()
+}
+
+/// Returns the counterexample for the rule or known bug called `name`.
+pub fn named(name: &str) -> Option<&'static Counterexample> {
+    all()
+        .find(|counterexample| counterexample.name == name)
+        .or_else(|| all().find(|counterexample| counterexample.bug == name))
+}
+
+impl Counterexample {
+    /// Returns the description of the violation in the last step, with what happens next.
+    pub fn ending(&self, why: &str) -> String {
+        if self.next.is_empty() { why.to_string() } else { format!("{why}. {}", self.next) }
+    }
+
+    /// Returns the violated property.
+    pub fn property(&self) -> &'static Property {
+        self.violated
+    }
+
+    /// Returns the world with the rule disabled, and the property to test.
+    pub fn setup(&self) -> Setup {
+        Setup::new(self.bounds.clone()).weakened(self.weakening, self.property())
+    }
+
+    /// Returns this entry's world with all rules enabled, and without the faults that only the bug needs.
+    pub fn with_rule(&self) -> Setup {
+        let liveness = Some(self.property()).filter(|property| property.is_liveness()).into_iter().collect();
+        Setup { liveness, ..Setup::new(Bounds { max_faults: 0, ..self.bounds.clone() }) }
+    }
+}

@@ -1,0 +1,68 @@
+//! The index of the gallery: generates `counterexamples/README.md` from the headers of the traces.
+
+use std::fmt::Write as _;
+
+use super::{Counterexample, UNREACHABLE};
+use crate::trace::{Header, columns};
+
+const HEAD: &str = "\
+# Counterexamples
+
+Each trace disables one rule of Raft and shows the shortest execution that violates a property without it.
+`check replay FILE` replays a trace and draws it, and `check weaken RULE` finds it again. The searches start from the
+initial state and go breadth first, so no execution is shorter.
+
+`check weaken all --write` generates the traces and this page. The columns:
+
+- *way*: how the rule is disabled. `rule` skips a guard in the core. `host` leaves the core intact, but adds a bug to the
+  program around it, such as a disk that loses writes.
+- *states* and *time*: distinct states and seconds until the violation, with one thread.
+- *rule on*: distinct states of the same world with the rule enabled. It was explored completely, without a violation.
+- *bug*: what the linked reports have in common.
+
+States that differ only in the names of the servers count once; the number in parentheses counts them all. *States* can
+exceed *rule on*: if a disabled rule can give old messages an effect again, the search has to keep them.
+
+";
+
+/// Returns the index as Markdown. The traces in `updated` replace the embedded ones of the same rules.
+pub fn index(updated: &[&str]) -> String {
+    let updated: Vec<_> = updated.iter().filter_map(|trace| Header::parse(trace).ok()).collect();
+    let newest = |entry: &'static Counterexample| {
+        let is_same = |header: &&Header| header.fact("bug") == Some(entry.bug);
+        (entry, updated.iter().find(is_same).unwrap_or(&entry.header))
+    };
+    let mut text = HEAD.to_string();
+    text += "| rule | violates | steps | states | time | rule on | way | bug | seen in | a published checker needed |\n";
+    text += "|---|---|---:|---:|---:|---:|---|---|---|---|\n";
+    text.extend(super::all().map(newest).map(|(entry, header)| row(entry, header)));
+    let _ = writeln!(text, "\n## What happens\n");
+    for Counterexample { name, title, section, statement, .. } in super::all() {
+        let _ = writeln!(text, "- **[{name}]({name}.trace)** {title} *{section}: {statement}*");
+    }
+    let _ = writeln!(text, "\n## Known bugs without a trace\n");
+    for row in UNREACHABLE {
+        let _ = writeln!(text, "- `{}`: {}", row.bug, row.reason);
+    }
+    text
+}
+
+fn row(entry: &Counterexample, header: &Header) -> String {
+    let fact = |key| header.fact(key).unwrap_or_default();
+    let part = |key, at| fact(key).split(" · ").nth(at).unwrap_or_default();
+    let Counterexample { name, property: violates, .. } = entry;
+    let seen = header.facts.iter().filter(|(key, _)| *key == "seen in").map(|(_, value)| columns(value));
+    let seen: Vec<_> = seen.map(|(name, address)| format!("[{name}]({address})")).collect();
+    let steps = part("found", 0);
+    let steps = steps.replace(" steps", "").replace(", shortest", "");
+    let count = |key| part(key, 1).replace(" states", "").replace(" without symmetry", "");
+    let (states, whole) = (count("found"), count("rule on"));
+    format!(
+        "| [{name}]({name}.trace) | {violates} | {steps} | {states} | {} | {whole} | {} | {} | {} | {} |\n",
+        part("found", 2),
+        columns(fact("way")).0,
+        fact("bug"),
+        seen.join(", "),
+        fact("published"),
+    )
+}

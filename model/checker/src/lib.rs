@@ -1,0 +1,23 @@
+//! The model checker for the Raft core: explores every reachable state of small clusters, and finds the shortest
+//! execution that violates a property. The program `check` is its command line.
+//!
+//! Start with [`catalogue`], which lists what is explored.
+//!
+//! | module | subject |
+//! |---|---|
+//! | [`catalogue`] | the checks: small clusters, and what a search of them must show |
+//! | [`gallery`] | the rules of Raft that can be disabled, and what breaks without each of them |
+//! | [`search`], [`walk`], [`mod@shrink`] | exhaustive search, random walks, and how to shorten what they find |
+//! | [`story`], [`trace`] | one execution, step by step, and the file that records it |
+//! | [`stream`], [`render`] | an execution as events for the viewer, as text, or as a picture |
+
+pub mod catalogue;
+pub mod gallery;
+pub mod memory;
+pub mod render;
+pub mod search;
+pub mod shrink;
+pub mod story;
+pub mod stream;
+pub mod trace;
+pub mod walk;

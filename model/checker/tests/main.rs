@@ -1,0 +1,18 @@
+//! The integration tests of the checker.
+
+mod catalogue;
+mod engines;
+mod fuzz;
+mod gallery;
+mod reads;
+mod render;
+#[path = "../../raft/tests/share.rs"]
+mod share;
+mod shrink;
+
+use std::path::{Path, PathBuf};
+
+/// Returns the repository's directory.
+fn repository() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
+}

@@ -1,0 +1,244 @@
+//! The stream of events, and the page that plays it.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use raftlab_checker::render::events::{draw, draw_within, stream};
+use raftlab_checker::render::{Headline, Options};
+use raftlab_checker::story::Story;
+use raftlab_checker::stream::{self, Event, Kind, Mark, ServerState, Stream};
+use raftlab_checker::trace::Trace;
+use raftlab_model::World;
+use raftlab_viewer::BYTES_MAX;
+
+use super::stories::{WIDE, broken, buffered, execute, long, short, walk};
+use super::{NASTY, deliveries, nasty, sending};
+
+fn states(world: &World) -> BTreeMap<String, ServerState> {
+    let servers = world.servers().into_iter();
+    servers.map(|server| (server.raft.id().to_string(), stream::state(server))).collect()
+}
+
+/// Returns the stream in a page.
+fn data(page: &str) -> Stream {
+    let start = r#"<script type="application/json" id="data">"#;
+    let (_, rest) = page.split_once(start).expect("a page holds its data");
+    serde_json::from_str(rest.split_once("</script>").expect("the data ends").0)
+        .expect("the data is a stream")
+}
+
+/// Checks that the states before each event, changed by `after`, are those of the execution.
+fn assert_follows(stream: &Stream, story: &Story, first: usize) {
+    let mut servers = stream.initial.clone();
+    assert_eq!(servers, states(story.before(first)));
+    assert_eq!(stream.events.len(), story.steps.len() - first, "there is an event for every step");
+    for (event, step) in stream.events.iter().zip(&story.steps[first..]) {
+        servers.extend(event.after.clone());
+        assert_eq!(servers, states(&step.after), "step {}", event.at);
+    }
+}
+
+#[test]
+fn events_follow_the_execution_and_have_reasons() {
+    for story in [short(), long(), buffered(), walk(WIDE, 300, 3)] {
+        let stream = stream(&story, &nasty());
+        assert_follows(&stream, &story, 0);
+        for event in &stream.events {
+            assert!(
+                !event.because.is_empty() && event.because.iter().all(|why| !why.is_empty()),
+                "{event:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn messages_arrive_from_the_events_that_sent_them() {
+    for story in [short(), long(), walk(WIDE, 300, 11)] {
+        let stream = stream(&story, &nasty());
+        for (at, from, to, message) in deliveries(&story) {
+            let id = stream.events[at].delivered.expect("it is a delivery");
+            let sender = &stream.events[sending(&story, at, from, to, &message)];
+            let sent = sender.sent.iter().find(|sent| sent.id == id).expect("the message was sent there");
+            assert_eq!((&sent.from, &sent.to), (&from.to_string(), &to.to_string()));
+            assert_eq!(sent.text, message.body.to_string());
+        }
+    }
+}
+
+#[test]
+fn lost_messages_are_dropped() {
+    let story = execute(
+        "3 servers · terms <= 1 · ordered network",
+        &["timeout n1", "lose n1@1 → n2 RequestVote last=0@0"],
+    );
+    let stream = stream(&story, &Options::default());
+    let to = |event: &Event| event.sent.iter().map(|sent| (sent.id, sent.to.clone())).collect::<Vec<_>>();
+    let lost = stream.events[1].dropped.expect("the message is lost");
+    assert!(to(&stream.events[0]).contains(&(lost, "n2".to_string())));
+    assert_eq!(stream.events[1].kind, Kind::Drop);
+}
+
+#[test]
+fn elections_commits_faults_and_violations_are_marked() {
+    let marks = |story: &Story, options: &Options| {
+        let events = stream(story, options).events;
+        events.iter().filter_map(|event| Some((event.at, event.mark?))).collect::<Vec<_>>()
+    };
+    let expected = [(3, Mark::Election), (6, Mark::Commit), (7, Mark::Fault)];
+    assert_eq!(marks(&short(), &Options::default()), expected);
+    let (story, why) = broken("persist-vote", 1);
+    let headline = Headline { property: "Election Safety".into(), ..Headline::default() };
+    let stream = stream(&story, &Options { why: why.clone(), headline, ..Options::default() });
+    let last = stream.events.last().expect("there are events");
+    let violation = last.violation.as_ref().expect("the last event violates the property");
+    assert_eq!((last.mark, &violation.text), (Some(Mark::Violation), &why));
+    assert_eq!(violation.servers.len(), 2, "two servers led one term: {violation:?}");
+}
+
+/// Returns the stream of a recorded counterexample.
+fn recorded(rule: &str) -> Stream {
+    let text = std::fs::read_to_string(crate::repository().join(format!("counterexamples/{rule}.trace")));
+    let trace = Trace::parse(&text.expect("there is a trace")).expect("it is valid");
+    let story = trace.replay().expect("it can be replayed");
+    stream(&story, &Options { why: trace.why, ..Options::default() })
+}
+
+#[test]
+fn reasons_name_the_section_that_a_disabled_rule_violates() {
+    for (rule, section) in [
+        ("commit-own-term", "against §5.4.2"),
+        ("up-to-date-log", "against §5.4.1"),
+        ("one-vote-per-term", "against §5.2"),
+        ("stale-snapshot-ignored", "against §7"),
+        ("count-own-disk-after-sync", "against D 10.2.1"),
+    ] {
+        let reasons = recorded(rule).events.into_iter().flat_map(|event| event.because);
+        let against: Vec<_> = reasons.filter(|why| why.contains("against")).collect();
+        assert!(against.len() == 1 && against[0].ends_with(section), "{rule}: {against:?}");
+    }
+}
+
+#[test]
+fn liveness_violations_describe_what_follows() {
+    let stream = recorded("leaving-voter-campaigns");
+    let violation = stream.events.last().and_then(|event| event.violation.as_ref());
+    assert_eq!(violation.map(|violation| violation.text.as_str()), Some("from here on, no server leads"));
+    assert!(stream.details[0].lines.len() > 5, "{:?}", stream.details);
+}
+
+#[test]
+fn a_page_is_self_contained() {
+    let page = draw(&long(), &nasty());
+    assert_follows(&data(&page), &long(), 0);
+    assert_eq!(data(&page).title, NASTY);
+    let page = page.replace("http://www.w3.org/2000/svg", "");
+    assert!(!page.contains("http:") && !page.contains("https:") && !page.contains("src="));
+    assert!(page.contains("<title>a &lt;b&gt; &amp; &quot;c&quot; &lt;/script&gt;"));
+    assert_eq!(page.matches("</script>").count(), 2);
+}
+
+#[test]
+fn a_long_page_omits_its_first_steps_and_says_so() {
+    let story = walk(WIDE, 300, 3);
+    let whole = draw(&story, &nasty());
+    assert!(whole.len() < BYTES_MAX && data(&whole).notes.is_empty(), "{}", whole.len());
+    let short = draw_within(&story, &nasty(), 150_000);
+    assert!(short.len() < 150_000, "{}", short.len());
+    let stream = data(&short);
+    let first = usize::try_from(stream.events[0].at).expect("it is a small number") - 1;
+    assert_follows(&stream, &story, first);
+    assert_eq!(stream.notes, [format!("Steps 1 to {first} are not shown, to keep this page small.")]);
+    assert!(stream.events.len() > 30, "the page has room for more than {} events", stream.events.len());
+}
+
+#[test]
+fn a_page_of_thousands_of_steps_stays_small() {
+    let story = walk(WIDE, 1600, 9);
+    assert_eq!(story.steps.len(), 1600);
+    let whole = draw(&story, &nasty());
+    assert!(whole.len() < BYTES_MAX, "{}", whole.len());
+    let short = draw_within(&story, &nasty(), 500_000);
+    assert!(short.len() < 500_000 && short.contains("are not shown"), "{}", short.len());
+}
+
+/// Script that steps through a page, and writes the results into attributes of the page.
+const PROBE: &str = r#"
+<script type="module">
+const root = document.documentElement;
+const stage = () => document.querySelector(".rv-stage").innerHTML;
+const press = (key) => document.dispatchEvent(new KeyboardEvent("keydown", { key, bubbles: true }));
+press("Home");
+let [steps, changes, before] = [0, 0, stage()];
+const last = Number(document.querySelector(".rv-track input").max);
+while (steps < last) {
+  press("ArrowRight");
+  steps += 1;
+  if (stage() !== before) changes += 1;
+  before = stage();
+}
+root.dataset.steps = steps;
+root.dataset.changes = changes;
+root.dataset.current = document.querySelector(".rv-events [aria-current]").textContent;
+</script>
+"#;
+
+/// Script that records errors of the page. It comes before all others.
+const WATCH: &str = r#"<script>
+const note = (text) => (document.documentElement.dataset.error = text);
+addEventListener("error", (event) => note(event.message));
+addEventListener("unhandledrejection", (event) => note(String(event.reason)));
+console.error = (...all) => note(all.join(" "));
+</script>"#;
+
+/// Returns the path of a Chromium browser, if there is one.
+fn chromium() -> Option<PathBuf> {
+    let dirs: Vec<_> = std::env::split_paths(&std::env::var_os("PATH")?).collect();
+    let names = ["chromium", "chromium-browser", "google-chrome"];
+    names.iter().flat_map(|name| dirs.iter().map(move |dir| dir.join(name))).find(|path| path.is_file())
+}
+
+fn dom(chromium: &Path, page: &Path) -> String {
+    let profile = page.with_extension("profile");
+    let output = Command::new(chromium)
+        .args(["--headless", "--no-sandbox", "--disable-gpu", "--no-first-run", "--disable-sync"])
+        .args(["--disable-background-networking", "--disable-component-update", "--disable-quic"])
+        .arg(format!("--user-data-dir={}", profile.display()))
+        .args(["--virtual-time-budget=5000", "--dump-dom"])
+        .arg(format!("file://{}", page.display()))
+        .output()
+        .expect("the browser runs");
+    let _ = std::fs::remove_dir_all(profile);
+    String::from_utf8(output.stdout).expect("a page is text")
+}
+
+#[test]
+fn a_browser_plays_the_page_without_errors() {
+    let Some(chromium) = chromium() else {
+        eprintln!("skipped: there is no Chromium on PATH");
+        return;
+    };
+    let story = long();
+    let page = draw(&story, &nasty());
+    let page = page.replacen("<head>", &format!("<head>{WATCH}"), 1).replacen(
+        "</body>",
+        &format!("{PROBE}</body>"),
+        1,
+    );
+    let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join("viewer.html");
+    std::fs::write(&path, page).expect("the page can be written");
+    let dom = dom(&chromium, &path);
+    let attribute = |name: &str| {
+        let (_, rest) = dom.split_once(&format!("data-{name}=\""))?;
+        Some(rest.split('"').next()?.to_string())
+    };
+    assert_eq!(attribute("error"), None);
+    let steps = story.steps.len().to_string();
+    assert_eq!(attribute("steps").as_ref(), Some(&steps), "{}", &dom[..dom.len().min(2000)]);
+    assert_eq!(attribute("changes").as_ref(), Some(&steps), "every step changes the stage");
+    assert!(
+        attribute("current").is_some_and(|text| text.starts_with(&steps)),
+        "the last event is the current one"
+    );
+}

@@ -34,6 +34,7 @@ mod error;
 mod line;
 mod logged;
 mod read;
+mod report;
 mod write;
 
 use std::collections::BTreeMap;
@@ -42,6 +43,7 @@ pub use raftlab_node::operation::{Action, Operation, Outcome};
 
 pub use self::error::HistoryError;
 pub use self::logged::LoggedWrite;
+pub use self::report::{HistoryReport, OtherClients, judge};
 pub use self::write::Writer;
 
 /// Name and version of the format.

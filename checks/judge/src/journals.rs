@@ -46,8 +46,7 @@ mod state_machine;
 mod writes;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
-use std::time::Instant;
+use std::path::PathBuf;
 
 use raftlab_core::{NodeId, Rule};
 use raftlab_model::{Server, Weakening};
@@ -57,10 +56,20 @@ use raftlab_units::Failure;
 pub use self::events::{Events, make_story_readable};
 pub use self::figures::{Commit, Figures, ServerFigures};
 pub use self::properties::{CheckedProperty, When, when};
-pub use self::read::{IncarnationId, InputError};
+pub use self::read::{IncarnationId, Position};
 pub use self::recorder::Recorder;
-pub use self::report::{Finding, Kind, Report, Totals};
-use self::run::{Run, Stop};
+pub use self::report::{FindingKind, ReplayFinding, Report, Totals};
+use self::run::Run;
+
+/// The journals of all servers of a run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Journals {
+    /// Records in memory, as a [`Recorder`] keeps them: the incarnations of each server, in order. They need no end
+    /// record.
+    Records(BTreeMap<NodeId, Vec<Vec<Record>>>),
+    /// A directory with one file for each incarnation. The files are read record by record, so they can be of any size.
+    Directory(PathBuf),
+}
 
 /// Facts about a run that its journals do not contain.
 #[derive(Clone, Debug, Default)]
@@ -87,6 +96,8 @@ pub struct Options {
     /// Time in microseconds from which the viewer shows every step. Before it, the viewer shows only key steps, such as
     /// elections. With `None`, it shows every step of a short run, and the key steps of a long one.
     pub all_events_from: Option<u64>,
+    /// True to leave the figures and the viewer's events out of the report, which is faster.
+    pub is_verdict_only: bool,
 }
 
 impl Options {
@@ -100,39 +111,25 @@ impl Options {
     }
 }
 
-/// Replays and checks the journals in a directory. Never panics, whatever the files contain.
-pub fn validate(dir: &Path, options: &Options) -> Report {
-    judge(|| Run::open(dir, options))
+/// Replays and checks journals. Never panics, whatever they contain.
+pub fn judge(journals: &Journals, options: &Options) -> Report {
+    let mut run = Run::new(options);
+    let stopped = run.replay(journals).err();
+    run.report(stopped)
 }
 
-/// Replays the journals in a directory, and returns the final state of each server in the form of the model. Unsynced
-/// writes count as written. A server that is not in `running` is returned as it is after a restart.
+/// Replays journals, and returns the final state of each server in the form of the model. Unsynced writes count as
+/// written. A server that is not in `running` is returned as it is after a restart.
 ///
 /// # Errors
 ///
-/// If the journals cannot be replayed.
-pub fn last_servers(dir: &Path, options: &Options, running: &[NodeId]) -> Result<Vec<Server>, Failure> {
-    let mut run = Run::open(dir, options).map_err(|error| Failure::data(error.to_string()))?;
-    match run.replay() {
-        Err(Stop::Diverged(finding)) => return Err(Failure::data(finding.to_string())),
-        Err(Stop::Input(error)) => return Err(Failure::data(error.to_string())),
-        Ok(()) => {}
-    }
+/// Returns the reason if the journals cannot be replayed to their end.
+pub fn last_servers(
+    journals: &Journals,
+    options: &Options,
+    running: &[NodeId],
+) -> Result<Vec<Server>, ReplayFinding> {
+    let mut run = Run::new(&Options { is_verdict_only: true, ..options.clone() });
+    run.replay(journals)?;
     Ok(run.model_servers(running))
-}
-
-/// Replays and checks journals kept in memory by a [`Recorder`]: the incarnations of each server, in order. They need
-/// no end record.
-pub fn replay(incarnations: BTreeMap<NodeId, Vec<Vec<Record>>>, options: &Options) -> Report {
-    judge(|| Run::from_records(incarnations, options))
-}
-
-fn judge(open: impl FnOnce() -> Result<Run, InputError>) -> Report {
-    let started = Instant::now();
-    let mut run = match open() {
-        Ok(run) => run,
-        Err(error) => return Report::refused(&error, started.elapsed()),
-    };
-    let stopped = run.replay().err();
-    run.report(stopped, started.elapsed())
 }

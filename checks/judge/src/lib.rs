@@ -1,4 +1,4 @@
-//! Judges a finished run from its files: were the servers correct, and were the clients told the truth?
+//! Judges a finished run: were the servers correct, and were the clients told the truth?
 //!
 //! **Problem.** A run of real processes is not a search through all states. Nothing stops it when a server breaks a
 //! rule, and a wrong answer looks like any other answer.

@@ -18,7 +18,7 @@
 //!
 //! [`judge`] answers yes, no or *undecided*: the problem is NP-complete, and some histories take too long. A *no* comes
 //! with [`Evidence`], the few operations that contradict each other. Each key is an independent register without a
-//! value at first, with the operations put, get, cas and delete. Keys can be checked separately, and in parallel: a
+//! value at first, with the operations put, get, cas and delete. Keys can be checked separately: a
 //! history is linearizable if it is linearizable for each key (Herlihy and Wing call this locality).
 //!
 //! | outcome | treated as |
@@ -60,30 +60,33 @@ mod sources;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use raftlab_units::exit;
-use rayon::prelude::*;
+use raftlab_viewer::Verdict;
 
 pub use self::evidence::Evidence;
-use self::register::Op;
 use self::search::{Budget, Decision, decide};
 use crate::history::{History, Operation};
+
+/// Number of states in the first search of each key, besides one for each of its operations. All keys are searched
+/// with this limit first, so that a hard key cannot use up the time before a violation on another key is found.
+const FIRST_STATES_MAX: usize = 20_000;
 
 /// Time and memory limits for checking one history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// Time for all keys together. Finding the evidence for a violation takes extra time, with its own limit.
-    pub time_max: Duration,
+    /// Time for all keys together. With `None`, the check reads no clock, and always has the same result. Finding the
+    /// evidence for a violation takes extra time, with its own limit.
+    pub time_max: Option<Duration>,
     /// Maximum number of states that the search remembers for each key. A state takes about 100 bytes. Beyond the
     /// limit, the verdict is `Undecided`.
     pub states_max: usize,
 }
 
-/// The verdict on a history.
+/// The result of checking a history.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum Linearizability {
     /// The operations on each key have a valid order.
     Linearizable,
-    /// The operations on this key have no valid order. It is the first such key.
+    /// The operations on this key have no valid order.
     NotLinearizable {
         /// The key.
         key: String,
@@ -101,61 +104,62 @@ pub enum Verdict {
 
 impl Default for Limits {
     fn default() -> Limits {
-        Limits { time_max: Duration::from_secs(60), states_max: 8_000_000 }
+        Limits { time_max: None, states_max: 8_000_000 }
     }
 }
 
-impl Verdict {
-    /// Returns the exit code.
-    pub fn exit(&self) -> u8 {
+impl Linearizability {
+    /// Returns the verdict on a run with this history.
+    pub fn verdict(&self) -> Verdict {
         match self {
-            Verdict::Linearizable => exit::OK,
-            Verdict::NotLinearizable { .. } => exit::NOT_LINEARIZABLE,
-            Verdict::Undecided { .. } => exit::UNDECIDED,
+            Linearizability::Linearizable => Verdict::Verified,
+            Linearizability::NotLinearizable { .. } => Verdict::Violated,
+            Linearizability::Undecided { .. } => Verdict::Incomplete,
         }
     }
 }
 
-impl std::fmt::Display for Verdict {
+impl std::fmt::Display for Linearizability {
+    /// Formats the result as one sentence, without the evidence.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Verdict::Linearizable => f.write_str("linearizable"),
-            Verdict::NotLinearizable { key, evidence } => {
-                write!(f, "not linearizable: key {key:?}\n{evidence}")
+            Linearizability::Linearizable => f.write_str("the history is linearizable"),
+            Linearizability::NotLinearizable { key, evidence } if evidence.is_stale_read => {
+                write!(f, "stale read of key {key:?}")
             }
-            Verdict::Undecided { key, why } => write!(f, "undecided: key {key:?}: {why}"),
+            Linearizability::NotLinearizable { key, .. } => {
+                write!(f, "the operations on key {key:?} are not linearizable")
+            }
+            Linearizability::Undecided { key, why } => write!(f, "undecided for key {key:?}: {why}"),
         }
     }
 }
 
 /// Checks whether a history is linearizable, within the given limits.
-pub fn judge(history: &History, limits: Limits) -> Verdict {
-    let deadline = Instant::now().checked_add(limits.time_max);
-    let budget = Budget { deadline, states_max: limits.states_max };
-    let mut by_key: BTreeMap<&str, Vec<&Operation>> = BTreeMap::new();
+pub fn judge(history: &History, limits: Limits) -> Linearizability {
+    let deadline = limits.time_max.and_then(|time| Instant::now().checked_add(time));
+    let mut open: BTreeMap<&str, Vec<&Operation>> = BTreeMap::new();
     for operation in history.operations() {
-        by_key.entry(&operation.key).or_default().push(operation);
+        open.entry(&operation.key).or_default().push(operation);
     }
-    let judged: Vec<(&str, Vec<&Operation>, Vec<Op>, Decision)> = by_key
-        .into_par_iter()
-        .map(|(key, operations)| {
+    let mut undecided = None;
+    for states_max in [FIRST_STATES_MAX, limits.states_max] {
+        undecided = None;
+        for (key, operations) in std::mem::take(&mut open) {
             let ops = register::ops(&operations);
-            let decision = decide(&ops, budget);
-            (key, operations, ops, decision)
-        })
-        .collect();
-    let none = judged.iter().find(|(.., decision)| *decision == Decision::None);
-    if let Some((key, operations, ops, _)) = none {
-        let evidence = Evidence::find(operations, ops);
-        return Verdict::NotLinearizable { key: (*key).into(), evidence };
+            let states_max = limits.states_max.min(states_max.saturating_add(ops.len()));
+            let why = match decide(&ops, Budget { deadline, states_max }) {
+                Decision::Order(_) => continue,
+                Decision::None => {
+                    let evidence = Evidence::find(&operations, &ops);
+                    return Linearizability::NotLinearizable { key: key.into(), evidence };
+                }
+                Decision::OutOfTime => "the time limit was reached",
+                Decision::OutOfStates => "the limit for remembered states was reached",
+            };
+            undecided.get_or_insert(Linearizability::Undecided { key: key.into(), why });
+            open.insert(key, operations);
+        }
     }
-    let undecided = judged.iter().find_map(|(key, .., decision)| match decision {
-        Decision::Order(_) | Decision::None => None,
-        Decision::OutOfTime => Some((key, "the time limit was reached")),
-        Decision::OutOfStates => Some((key, "the limit for remembered states was reached")),
-    });
-    match undecided {
-        Some((key, why)) => Verdict::Undecided { key: (*key).into(), why },
-        None => Verdict::Linearizable,
-    }
+    undecided.unwrap_or(Linearizability::Linearizable)
 }

@@ -146,7 +146,7 @@ impl ServerActor {
         server.note_committed();
         server.ghosts.has_unsent = has_unsent(before, event, &server.raft, &done);
         if self.bounds.max_config_changes > 0 {
-            server.note_commit(before.raft.commit(), &self.initial_voters);
+            server.ghosts.note_commit(&server.raft, before.raft.commit(), &self.initial_voters);
         }
         if let Err(panic) = outcome {
             let why = panic_message(&*panic);
@@ -401,7 +401,7 @@ impl Step<'_> {
         let is_busy = queue.is_writing() || queue.waiting().is_some();
         assert_eq!(is_busy, writing.is_some(), "the disk queue is wrong about whether the disk is busy");
         // Recording leadership once per event is enough: no single event both elects a leader and deposes it.
-        self.server.note_leadership();
+        self.server.ghosts.note_leadership(&self.server.raft);
     }
 
     fn deliver(&mut self, from: NodeId, mut message: Message) {

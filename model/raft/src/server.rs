@@ -220,25 +220,6 @@ impl Server {
         self.ghosts.committed_in.resize(count, self.raft.term());
     }
 
-    /// Records commitIndex in the ghost variables. If this server is the leader and has advanced commitIndex from
-    /// `before`, also records the configuration whose majority it counted.
-    pub fn note_commit(&mut self, before: Index, initial_voters: &Voters) {
-        let (to, used) = (self.raft.commit(), self.raft.membership());
-        self.ghosts.highest_commit = self.ghosts.highest_commit.max(to);
-        if to <= before || self.ghosts.led_terms.last() != Some(&self.raft.term()) {
-            return;
-        }
-        match self.ghosts.commit_quorums.last_mut().filter(|last| last.members == *used) {
-            Some(last) => last.to = to,
-            None if used.voters() == initial_voters => {}
-            None => self.ghosts.commit_quorums.push(CommitQuorum {
-                from: before.next(),
-                to,
-                members: used.clone(),
-            }),
-        }
-    }
-
     /// Answers a read from the state machine. A stale answer is recorded in the ghost variables.
     pub fn answer(&mut self, read: ReadAt) {
         // In the model, the id of a read is the last index that its client knows.
@@ -254,13 +235,6 @@ impl Server {
     pub fn last_command(&self) -> Index {
         let is_command = |entry: &&Entry| matches!(entry.payload, Payload::Command(_));
         self.ghosts.applied.iter().rev().find(is_command).map_or(Index(0), |entry| entry.id.index)
-    }
-
-    /// Records the current term if the server leads it.
-    pub fn note_leadership(&mut self) {
-        if self.raft.is_leader() && self.ghosts.led_terms.last() != Some(&self.raft.term()) {
-            self.ghosts.led_terms.push(self.raft.term());
-        }
     }
 
     /// Describes what the state machine did since `before`, one line per command.
@@ -281,6 +255,28 @@ impl Server {
 }
 
 impl Ghosts {
+    /// Records the current term if `raft` leads it.
+    pub fn note_leadership(&mut self, raft: &Raft) {
+        if raft.is_leader() && self.led_terms.last() != Some(&raft.term()) {
+            self.led_terms.push(raft.term());
+        }
+    }
+
+    /// Records commitIndex. If `raft` has advanced it from `before` as leader, also records the configuration whose
+    /// majority it counted.
+    pub fn note_commit(&mut self, raft: &Raft, before: Index, initial_voters: &Voters) {
+        let (to, used) = (raft.commit(), raft.membership());
+        self.highest_commit = self.highest_commit.max(to);
+        if to <= before || self.led_terms.last() != Some(&raft.term()) {
+            return;
+        }
+        match self.commit_quorums.last_mut().filter(|last| last.members == *used) {
+            Some(last) => last.to = to,
+            None if used.voters() == initial_voters => {}
+            None => self.commit_quorums.push(CommitQuorum { from: before.next(), to, members: used.clone() }),
+        }
+    }
+
     /// Returns the first entry that was ever applied at `index`, if there is one.
     pub(crate) fn applied_at(&self, index: Index) -> Option<&Entry> {
         let position = usize::try_from(index.0).ok()?.checked_sub(1)?;

@@ -1,29 +1,33 @@
 //! Follows the effects of one server's step through the cluster: the state machines that it changes, and the properties
 //! that must be checked.
 
+use std::iter::once;
 use std::mem::discriminant;
 
 use raftlab_core::{Entry, Index, Input, NodeId, Payload, Raft, Snapshot};
-use raftlab_model::{Ghosts, Verdict};
+use raftlab_model::{Check, Ghosts, Observed, Verdict};
 
 use super::applied_log::fingerprint;
-use super::properties::{When, initial_membership};
-use super::read::Position;
+use super::properties::When;
 use super::run::Run;
 use super::server::StepResult;
 
+/// Number of entries before the end of a log that are compared when something changes. Whole logs are compared at
+/// regular intervals and at the end.
+const COMPARED_MAX: u64 = 1000;
+
 impl Run {
     /// Records the messages that a server sent, and passes its output to the state machine.
-    pub(super) fn process_output(&mut self, at: Position, result: &StepResult) {
+    pub(super) fn process_output(&mut self, id: NodeId, result: &StepResult) {
         for (to, message) in &result.sent {
-            self.sent.record(at.id, *to, message);
+            self.sent.record(id, *to, message);
         }
         for outbox in &result.released {
             if let Some(snapshot) = &outbox.restored {
-                self.restore(at.id, snapshot);
+                self.restore(id, snapshot);
             }
             if !outbox.committed.is_empty() {
-                self.apply(at.id, &outbox.committed);
+                self.apply(id, &outbox.committed);
             }
         }
     }
@@ -31,11 +35,7 @@ impl Run {
     /// Applies entries to a server's state machine. The first server to apply an index sets what all others must apply
     /// there.
     pub fn apply(&mut self, id: NodeId, entries: &[Entry]) {
-        let (Some(server), Some(state_machine)) =
-            (self.servers.get_mut(&id), self.state_machines.get_mut(&id))
-        else {
-            return;
-        };
+        let Some(server) = self.servers.get_mut(&id) else { return };
         let (mut ghosts, end_before) = (Ghosts::default(), self.applied_log.end());
         let term = server.raft.term();
         for entry in entries {
@@ -48,7 +48,7 @@ impl Run {
                 self.writes.apply(entry, self.now_us);
             }
             server.applied = index;
-            state_machine.enqueue(entry);
+            server.state_machine.enqueue(entry);
         }
         server.highest_applied = server.highest_applied.max(server.applied);
         let (first, last) = (entries[0].id.index, server.applied);
@@ -56,42 +56,24 @@ impl Run {
         let expected = (first.0..=last.0).filter_map(|index| self.applied_log.entry(Index(index))).collect();
         let expected = Ghosts { applied: expected, ..Ghosts::default() };
         let other = self.applied_log.first_applied_by(first).unwrap_or(id);
-        self.checks.check_applied(
-            &self.servers,
-            (id, &ghosts),
-            (other, &expected),
-            (first.prev(), &self.applied_log),
-        );
+        self.check_applied([(id, &ghosts), (other, &expected)], first.prev());
         if self.applied_log.end() > end_before {
-            let led =
-                self.servers.iter().filter(|(_, other)| other.raft.is_leader() && other.raft.term() > term);
-            for leader in led.map(|(leader, _)| *leader).collect::<Vec<_>>() {
-                self.checks.check_leader(&self.servers, leader, end_before, &self.applied_log);
+            for leader in self.leaders(|leader| leader.term() > term) {
+                self.check_leader(leader, end_before);
             }
         }
     }
 
     /// Restores a server's state machine from a snapshot. Some server must have applied the entries that it covers.
     pub fn restore(&mut self, id: NodeId, snapshot: &Snapshot) {
-        let (Some(server), Some(state_machine)) =
-            (self.servers.get_mut(&id), self.state_machines.get_mut(&id))
-        else {
-            return;
-        };
-        server.applied = snapshot.last.index;
+        let (Some(server), last) = (self.servers.get_mut(&id), snapshot.last) else { return };
+        server.applied = last.index;
         server.highest_applied = server.highest_applied.max(server.applied);
-        if self.applied_log.id_at(snapshot.last.index) != Some(snapshot.last) {
-            let misapplied = Some(Entry { id: snapshot.last, payload: Payload::Noop });
-            let ghosts = Ghosts { misapplied, ..Ghosts::default() };
-            let after = snapshot.last.index;
-            self.checks.check_applied(
-                &self.servers,
-                (id, &ghosts),
-                (id, &ghosts),
-                (after, &self.applied_log),
-            );
+        let restored = server.state_machine.restore(id, snapshot, self.applied_log.digest_at(last.index));
+        if self.applied_log.id_at(last.index) != Some(last) {
+            let misapplied = Some(Entry { id: last, payload: Payload::Noop });
+            self.check_applied([(id, &Ghosts { misapplied, ..Ghosts::default() }); 2], last.index);
         }
-        let restored = state_machine.restore(id, snapshot, self.applied_log.digest_at(snapshot.last.index));
         if restored.is_err() {
             self.checks.record(When::Snapshot, &restored);
         }
@@ -99,8 +81,9 @@ impl Run {
 
     /// Checks the properties that a step could violate.
     pub(super) fn check_step(&mut self, id: NodeId, input: &Input, result: &StepResult) {
-        let server = &self.servers[&id];
+        let Some(server) = self.servers.get_mut(&id) else { return };
         let (was, is, before) = (&server.before, &server.raft, server.before.commit());
+        server.ghosts.note_commit(is, before, self.initial.voters());
         let is_new_leader = is.is_leader() && (!was.is_leader() || was.term() != is.term());
         let latest = |raft: &Raft| raft.log().changes().next_back().map(|(at, _)| at);
         let has_changed = discriminant(was.role()) != discriminant(is.role())
@@ -114,26 +97,22 @@ impl Run {
         self.highest_commit = self.highest_commit.max(is.commit());
         self.checks.record(When::Replay, &Ok(()));
         self.checks.check_step(server, result.unchanged_to, false, &self.applied_log);
-        if commits_as_leader && commits {
-            let initial = initial_membership(&self.servers);
-            self.servers.entry(id).and_modify(|server| server.record_commit_quorum(before, initial.voters()));
-        }
         if let Some(after) = commits.then_some(before).into_iter().chain(result.truncated_after).min() {
-            self.checks.check_committed(&self.servers, after, &self.applied_log);
+            self.check_committed(after);
         }
         if matches {
-            self.checks.check_match_index(&self.servers, id, true, &self.applied_log);
+            self.check_match_index(id, true);
         }
         if is_new_leader {
-            self.checks.check_leader(&self.servers, id, Index(0), &self.applied_log);
+            self.check_leader(id, Index(0));
         }
         if has_changed {
-            self.checks.check_cluster(&self.servers, Some(id), &self.applied_log);
+            self.check_cluster(Some(id));
         }
         for snapshot in &result.snapshots {
             self.totals.snapshots += 1;
-            let verdict = self.check_snapshot(id, snapshot, matches!(input, Input::Compact { .. }));
-            self.checks.record(When::Snapshot, &verdict);
+            let checked = self.check_snapshot(id, snapshot, matches!(input, Input::Compact { .. }));
+            self.checks.record(When::Snapshot, &checked);
         }
     }
 
@@ -151,18 +130,92 @@ impl Run {
             return if is_known { Ok(()) } else { Err(why()) };
         }
         self.snapshots_taken.insert(snapshot.last, fingerprint);
-        let initial = initial_membership(&self.servers);
-        let state_machine = self.state_machines.entry(id).or_default();
-        state_machine.check_snapshot(id, snapshot, &self.applied_log, &initial)
+        let in_force = self.applied_log.membership_at(snapshot.last.index).unwrap_or(&self.initial);
+        let server = self.servers.get_mut(&id);
+        server.map_or(Ok(()), |server| server.state_machine.check_snapshot(id, snapshot, in_force))
     }
 
     /// Checks the whole cluster.
     pub(super) fn check_all(&mut self) {
-        self.checks.check_cluster(&self.servers, None, &self.applied_log);
-        let leaders = self.servers.iter().filter(|(_, server)| server.raft.is_leader());
-        for id in leaders.map(|(id, _)| *id).collect::<Vec<_>>() {
-            self.checks.check_leader(&self.servers, id, Index(0), &self.applied_log);
-            self.checks.check_match_index(&self.servers, id, false, &self.applied_log);
+        self.check_cluster(None);
+        for id in self.leaders(|_| true) {
+            self.check_leader(id, Index(0));
+            self.check_match_index(id, false);
         }
+    }
+
+    /// Returns the leaders for which `is_wanted` holds.
+    fn leaders(&self, is_wanted: impl Fn(&Raft) -> bool) -> Vec<NodeId> {
+        let rafts = self.servers.values().map(|server| &server.raft);
+        rafts.filter(|raft| raft.is_leader() && is_wanted(raft)).map(Raft::id).collect()
+    }
+
+    /// Checks a leader, from index `after` on: it has just been elected, or an entry committed in an earlier term was
+    /// applied during its leadership.
+    fn check_leader(&mut self, id: NodeId, after: Index) {
+        let (leader, log) = (&self.servers[&id], &self.applied_log);
+        let after = after.max(leader.raft.log().base().index).max(log.summarized_to());
+        // The server that applied most represents all of them, and may be the leader before a restart. Another property
+        // checks that all of them applied the same entries.
+        let most = self.servers.values().max_by_key(|server| server.highest_applied).unwrap_or(leader);
+        let (applied, committed_in) = log.window(after, most.highest_applied);
+        let ghosts = Ghosts { applied, committed_in, ..most.ghosts.clone() };
+        let all = self.servers.values().map(|server| {
+            let ghosts = if server.raft.id() == most.raft.id() { &ghosts } else { &server.ghosts };
+            Observed { ghosts, ..server.observed(after, log) }
+        });
+        let servers: Vec<_> = once(leader.observed(after, log)).chain(all).collect();
+        self.checks.check_servers(When::Leader, &servers);
+    }
+
+    /// Compares the entries that two state machines applied, from `after` on.
+    fn check_applied(&mut self, both: [(NodeId, &Ghosts); 2], after: Index) {
+        let observed =
+            |(id, ghosts)| Observed { ghosts, ..self.servers[&id].observed(after, &self.applied_log) };
+        self.checks.check_servers(When::Applied, &both.map(observed));
+    }
+
+    /// Checks the entries after `after`: a server has committed them, or a disk has lost them.
+    pub(super) fn check_committed(&mut self, after: Index) {
+        let all: Vec<_> =
+            self.servers.values().map(|server| server.observed(after, &self.applied_log)).collect();
+        self.checks.check_servers(When::Committed, &all);
+    }
+
+    /// Checks the matchIndex values of a leader: all of them, or only what its last step changed.
+    fn check_match_index(&mut self, id: NodeId, only_changed: bool) {
+        let leader = &self.servers[&id];
+        for peer in leader.raft.peers() {
+            let matched = |raft: &Raft| raft.progress(peer).map(|progress| progress.match_index);
+            let (was, is) = (matched(&leader.before).filter(|_| only_changed), matched(&leader.raft));
+            let Some(follower) = self.servers.get(&peer).filter(|_| is.is_some() && is != was) else {
+                continue;
+            };
+            let after = was.unwrap_or_default().max(leader.raft.log().base().index);
+            let both = [leader, follower].map(|server| server.observed(after, &self.applied_log));
+            self.checks.check_servers(When::MatchIndex, &both);
+        }
+    }
+
+    /// Checks configurations, elections and logs after a change at server `id`. Without an `id`, compares the whole
+    /// logs of all servers.
+    pub(super) fn check_cluster(&mut self, id: Option<NodeId>) {
+        let all = self.servers.values();
+        let all: Vec<_> =
+            all.map(|server| server.observed(server.raft.log().base().index, &self.applied_log)).collect();
+        let changed = || all.iter().copied().filter(|server| id.is_none_or(|id| id == server.id()));
+        self.checks.check(When::Change, |property| match property.check {
+            Check::One(judge) => changed().try_for_each(judge),
+            Check::All(judge) => judge(&all),
+            Check::Pair(judge) => changed().try_for_each(|a| {
+                all.iter().filter(|b| b.id() != a.id()).try_for_each(|b| {
+                    let end = a.raft.log().last().index.min(b.raft.log().last().index);
+                    let from = Index(if id.is_some() { end.0.saturating_sub(COMPARED_MAX) } else { 0 });
+                    let after = a.after.max(b.after).max(from);
+                    judge(Observed { after, ..a }, Observed { after, ..*b })
+                })
+            }),
+            _ => Ok(()),
+        });
     }
 }

@@ -1,119 +1,22 @@
-//! Finds the journals in a directory and reads them, record by record.
+//! Reads the journals of each server, record by record.
 //!
-//! Incomplete or mixed-up journals are refused before anything is replayed.
+//! Incomplete or mixed-up files are refused before anything is replayed.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::slice;
 
-use raftlab_core::{ConfigError, NodeId};
+use raftlab_core::NodeId;
 use raftlab_node::journal::{self, Kind, ReadError, Reader, Record};
+
+use super::report::{ReplayFinding, refused};
+use super::{Journals, Options};
 
 /// One incarnation of a server: the server, and the number of its process, from 1.
 pub type IncarnationId = (NodeId, u64);
 
-/// The reason why journals cannot be judged.
-#[derive(Debug, thiserror::Error)]
-pub enum InputError {
-    /// The directory cannot be read.
-    #[error("{}: {error}", dir.display())]
-    Directory {
-        /// Path of the directory.
-        dir: PathBuf,
-        /// Error of the operating system.
-        error: io::Error,
-    },
-    /// The directory has no journals.
-    #[error(
-        "{} is not the directory of a complete run: it contains no journals. Servers write them with --record DIR",
-        .0.display()
-    )]
-    NoJournals(PathBuf),
-    /// A journal is incomplete or damaged.
-    #[error("{0}: an incomplete journal proves nothing")]
-    Unreadable(#[from] ReadError),
-    /// A file has the suffix of a journal, but not the name of one.
-    #[error(
-        "{0} is not a valid name for a journal, such as n1-1.journal: remove the file from the directory"
-    )]
-    InvalidName(String),
-    /// The name of a file does not match its contents.
-    #[error("{file} contains the journal of {}, incarnation {}: give the file its original name", found.0, found.1)]
-    WrongName {
-        /// Name of the file.
-        file: String,
-        /// Server and incarnation number recorded inside the file.
-        found: IncarnationId,
-    },
-    /// The directory has journals of two clusters.
-    #[error(
-        "{file} belongs to cluster {found:032x}, but other journals to {expected:032x}: check one cluster at a time"
-    )]
-    OtherCluster {
-        /// Journal of the second cluster.
-        file: String,
-        /// Cluster of that journal.
-        found: u128,
-        /// Cluster of the first journal.
-        expected: u128,
-    },
-    /// A journal is missing.
-    #[error("{0} is missing: {1}")]
-    Missing(String, &'static str),
-    /// The end of a journal may be missing.
-    #[error("{0} has no end record, and its process is not listed as killed: the journal is incomplete")]
-    NoEnd(String),
-    /// The first record of a journal is not the one that a server writes when it starts.
-    #[error("{0} does not begin with a startup record")]
-    NoStart(String),
-    /// The records of a journal contradict each other.
-    #[error("{file}, step {step}: {what}")]
-    Contradiction {
-        /// Name of the journal.
-        file: String,
-        /// Step at which the contradiction was found.
-        step: u64,
-        /// Description of the contradiction.
-        what: &'static str,
-    },
-    /// A server recorded invalid settings.
-    #[error("{file} records that its server started with invalid settings: {error}")]
-    InvalidConfig {
-        /// Name of the journal.
-        file: String,
-        /// Reason.
-        error: ConfigError,
-    },
-    /// Two servers started with different initial voters.
-    #[error("{0} has other initial voters than the journals of other servers")]
-    OtherInitialVoters(String),
-    /// A server's first incarnations were not recorded.
-    #[error(
-        "{0} is the first journal of its server, but the disk was not empty: record from the first start on"
-    )]
-    NotFromStart(String),
-    /// A received message is not in its sender's journal.
-    #[error(
-        "{server}, incarnation {incarnation}, step {step}: received {message} from {from}, but the journals of {from} \
-         do not contain it"
-    )]
-    NeverSent {
-        /// Receiver.
-        server: NodeId,
-        /// Incarnation of the receiver.
-        incarnation: u64,
-        /// Step of the receiver.
-        step: u64,
-        /// Sender named in the journal.
-        from: NodeId,
-        /// The message.
-        message: String,
-    },
-}
-
 /// A position in the journals. Step 0 is before the first step of an incarnation.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Position {
     /// Server.
     pub id: NodeId,
@@ -123,249 +26,234 @@ pub struct Position {
     pub step: u64,
 }
 
+/// All journals of one server, read record by record.
+#[derive(Debug)]
+pub struct ServerJournals<'a> {
+    /// The journal that is being read, and those of later incarnations.
+    pub sources: VecDeque<Source<'a>>,
+    /// Next record. `None` at the end.
+    pub next: Option<Record>,
+    /// Real time of the next record, in microseconds on the clock that all servers share. A record without a time has
+    /// that of the record before it.
+    pub real: u64,
+    /// Position of the next record. If it is a step, that step is already counted.
+    pub position: Position,
+}
+
 /// The journal of one incarnation: one process of a server, from its start to its end.
 #[derive(Debug)]
-pub struct Incarnation {
-    number: u64,
-    source: Source,
-}
-
-#[derive(Debug)]
-enum Source {
+pub enum Source<'a> {
+    /// A file, which is opened when its first record is needed.
     File {
         path: PathBuf,
-        /// True if the process was killed.
+        reader: Option<Box<Reader>>,
         is_killed: bool,
     },
-    /// Complete records kept in memory, and the name that their file would have.
-    Memory(Vec<Record>, String),
+    Memory(slice::Iter<'a, Record>),
 }
 
-/// A journal that is being read.
-#[derive(Debug)]
-enum OpenJournal {
-    File(Box<Reader>, bool),
-    Memory(std::vec::IntoIter<Record>, String),
-}
+type Sources<'a> = BTreeMap<NodeId, VecDeque<Source<'a>>>;
 
-/// Checks that a journal is complete and belongs to this incarnation. Returns its cluster, and its number of steps.
-fn check_journal(
-    path: &Path,
-    expected: IncarnationId,
-    killed: &BTreeSet<IncarnationId>,
-) -> Result<(u128, u64), InputError> {
-    let mut reader = Reader::open(path)?;
-    let (file, identity) = (reader.file().to_string(), reader.identity());
-    let found = (identity.server, reader.incarnation());
-    if found != expected {
-        return Err(InputError::WrongName { file, found });
+impl Position {
+    /// Returns the name of the journal's file.
+    pub(super) fn file(self) -> String {
+        journal::name(self.id, self.incarnation)
     }
-    let is_killed = killed.contains(&expected);
-    let (mut first, mut last, mut steps) = (None, None, 0);
-    loop {
-        match reader.skip_record() {
-            Ok(Some(kind)) => {
-                first = first.or(Some(kind));
-                last = Some(kind);
-                steps += u64::from(kind == Kind::Step);
-            }
-            Ok(None) => break,
-            // A process flushes its journal before it sends anything. So nobody has seen the effects of a
-            // record that is cut off.
-            Err(ReadError::Cut { .. }) if is_killed => break,
-            Err(error) => return Err(error.into()),
+
+    /// Returns the finding for records that contradict each other here.
+    pub(super) fn contradiction(self, what: &str) -> ReplayFinding {
+        refused(format!("{}, step {}: {what}", self.file(), self.step))
+    }
+}
+
+/// Returns the finding for a missing journal. `why` says why it must exist.
+pub fn missing((server, incarnation): IncarnationId, why: &str) -> ReplayFinding {
+    refused(format!("{} is missing: {why}", journal::name(server, incarnation)))
+}
+
+/// Checks that the journals are complete, and opens them. Also returns the number of steps in all of them.
+pub fn open<'a>(
+    journals: &'a Journals,
+    options: &Options,
+) -> Result<(Vec<ServerJournals<'a>>, u64), ReplayFinding> {
+    let (sources, steps) = match journals {
+        Journals::Records(records) => in_memory(records)?,
+        Journals::Directory(dir) => in_directory(dir, &options.killed)?,
+    };
+    for (id, starts) in &options.starts {
+        if (sources.get(id).map_or(0, VecDeque::len) as u64) < *starts {
+            return Err(missing((*id, *starts), "the run started this incarnation"));
         }
     }
-    if first.map_or(!is_killed, |first| first != Kind::Begin) {
-        return Err(InputError::NoStart(file));
-    }
-    let ends = matches!(last, Some(Kind::End | Kind::Unfinished));
-    if ends || is_killed { Ok((identity.cluster, steps)) } else { Err(InputError::NoEnd(file)) }
+    let start = |(id, sources)| {
+        let position = Position { id, incarnation: 1, step: 0 };
+        ServerJournals { sources, next: None, real: 0, position }
+    };
+    Ok((sources.into_iter().map(start).collect(), steps))
 }
 
-/// Finds the journals in a directory and checks each of them. Those of `killed` incarnations have no end record. Also
-/// returns the number of steps in all of them.
-///
-/// # Errors
-///
-/// Fails if a journal is missing or incomplete.
-pub fn find(
+fn in_memory(servers: &BTreeMap<NodeId, Vec<Vec<Record>>>) -> Result<(Sources<'_>, u64), ReplayFinding> {
+    let (mut sources, mut steps) = (Sources::new(), 0);
+    for (server, incarnations) in servers {
+        for (number, records) in (1..).zip(incarnations) {
+            if !matches!(records.first(), Some(Record::CoreStart(_))) {
+                return Err(no_start(&journal::name(*server, number)));
+            }
+            steps += records.iter().filter(|record| matches!(record, Record::Step(..))).count() as u64;
+            sources.entry(*server).or_default().push_back(Source::Memory(records.iter()));
+        }
+    }
+    Ok((sources, steps))
+}
+
+/// Finds the journals in a directory and checks each of them. Those of `killed` incarnations have no end record.
+fn in_directory(
     dir: &Path,
     killed: &BTreeSet<IncarnationId>,
-) -> Result<(BTreeMap<NodeId, VecDeque<Incarnation>>, u64), InputError> {
-    let mut found: BTreeMap<IncarnationId, PathBuf> = BTreeMap::new();
-    let unreadable = |error| InputError::Directory { dir: dir.to_path_buf(), error };
-    for entry in fs::read_dir(dir).map_err(unreadable)? {
-        let path = entry.map_err(unreadable)?.path();
-        let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        if name.ends_with(journal::SUFFIX) {
-            let id = journal::named(&name).ok_or(InputError::InvalidName(name))?;
-            found.insert(id, path);
-        }
-    }
-    if found.is_empty() {
-        return Err(InputError::NoJournals(dir.to_path_buf()));
-    }
-    let missing = |(server, number), why| InputError::Missing(journal::name(server, number), why);
-    if let Some(id) = killed.iter().find(|id| !found.contains_key(id)) {
+) -> Result<(Sources<'static>, u64), ReplayFinding> {
+    let files = list(dir)?;
+    if let Some(id) = killed.iter().find(|id| !files.contains_key(id)) {
         return Err(missing(*id, "this incarnation is listed as killed"));
     }
-    let mut incarnations: BTreeMap<NodeId, VecDeque<Incarnation>> = BTreeMap::new();
-    let (mut cluster, mut steps) = (None, 0);
-    for ((server, number), path) in found {
-        let earlier = incarnations.entry(server).or_default();
+    let (mut sources, mut cluster, mut steps) = (Sources::new(), None, 0);
+    for ((server, number), path) in files {
+        let earlier = sources.entry(server).or_default();
         let expected = earlier.len() as u64 + 1;
         if number != expected {
             return Err(missing((server, expected), "there is a journal of a later incarnation"));
         }
-        let (found, own_steps) = check_journal(&path, (server, number), killed)?;
-        steps += own_steps;
+        let (reader, is_killed) = (Reader::open(&path)?, killed.contains(&(server, number)));
+        let (file, found) = (journal::name(server, number), reader.identity().cluster);
+        steps += check_file(reader, (server, number), is_killed)?;
         let expected = *cluster.get_or_insert(found);
         if found != expected {
-            let file = journal::name(server, number);
-            return Err(InputError::OtherCluster { file, found, expected });
+            return Err(refused(format!(
+                "{file} belongs to cluster {found:032x}, but other journals to {expected:032x}: check one cluster at a time"
+            )));
         }
-        let is_killed = killed.contains(&(server, number));
-        earlier.push_back(Incarnation { number, source: Source::File { path, is_killed } });
+        earlier.push_back(Source::File { path, reader: None, is_killed });
     }
-    Ok((incarnations, steps))
+    Ok((sources, steps))
 }
 
-/// Returns the incarnations of a server whose records were kept in memory.
-///
-/// # Errors
-///
-/// Fails if the records of an incarnation do not begin with a startup record.
-pub fn from_records(
-    server: NodeId,
-    incarnations: Vec<Vec<Record>>,
-) -> Result<VecDeque<Incarnation>, InputError> {
-    let numbered = (1..).zip(incarnations).map(|(number, records)| {
-        let name = journal::name(server, number);
-        match records.first() {
-            Some(Record::CoreStart(_)) => Ok(Incarnation { number, source: Source::Memory(records, name) }),
-            _ => Err(InputError::NoStart(name)),
-        }
-    });
-    numbered.collect()
-}
-
-/// All journals of one server, read record by record.
-#[derive(Debug)]
-pub struct ServerJournals {
-    incarnations: VecDeque<Incarnation>,
-    /// Journal of the incarnation that is being read.
-    open: Option<OpenJournal>,
-    next: Option<Record>,
-    real: u64,
-    /// Number of the incarnation that is being read.
-    incarnation: u64,
-    steps: u64,
-}
-
-impl ServerJournals {
-    /// Opens the first journal and reads its first record.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the record cannot be read.
-    pub fn new(incarnations: VecDeque<Incarnation>) -> Result<ServerJournals, InputError> {
-        let mut journal =
-            ServerJournals { incarnations, open: None, next: None, real: 0, incarnation: 0, steps: 0 };
-        journal.advance()?;
-        Ok(journal)
-    }
-
-    /// Returns the next record without taking it.
-    pub fn peek(&self) -> Option<&Record> {
-        self.next.as_ref()
-    }
-
-    /// Returns the real time of the next record, in microseconds on the clock that all servers share. A record without
-    /// a time has that of the record before it.
-    pub fn real(&self) -> u64 {
-        self.real
-    }
-
-    /// Returns the position of the next record. If it is a step, that step is already counted.
-    pub fn position(&self, id: NodeId) -> Position {
-        Position { id, incarnation: self.incarnation, step: self.steps }
-    }
-
-    /// Returns the name of the file that contains the next record.
-    pub fn file(&self) -> String {
-        match &self.open {
-            Some(OpenJournal::File(reader, _)) => reader.file().to_string(),
-            Some(OpenJournal::Memory(_, name)) => name.clone(),
-            None => String::new(),
+/// Returns the paths of the journals in a directory. There must be at least one.
+fn list(dir: &Path) -> Result<BTreeMap<IncarnationId, PathBuf>, ReplayFinding> {
+    let mut files = BTreeMap::new();
+    let unreadable = |error| refused(format!("{}: {error}", dir.display()));
+    for entry in dir.read_dir().map_err(unreadable)? {
+        let path = entry.map_err(unreadable)?.path();
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        if let Some(id) = journal::named(&name) {
+            files.insert(id, path);
+        } else if name.ends_with(journal::SUFFIX) {
+            return Err(refused(format!(
+                "{name} is not a valid name for a journal, such as n1-1.journal: remove the file from the directory"
+            )));
         }
     }
+    if files.is_empty() {
+        return Err(refused(format!(
+            "{} is not the directory of a complete run: it contains no journals. Servers write them with --record DIR",
+            dir.display()
+        )));
+    }
+    Ok(files)
+}
 
-    /// Takes the next record, and reads the one after it.
-    ///
-    /// # Errors
+/// Checks that a file is complete and belongs to this incarnation. Returns its number of steps.
+fn check_file(mut reader: Reader, expected: IncarnationId, is_killed: bool) -> Result<u64, ReplayFinding> {
+    let (file, server, number) = (reader.file().to_string(), reader.identity().server, reader.incarnation());
+    if (server, number) != expected {
+        return Err(refused(format!(
+            "{file} contains the journal of {server}, incarnation {number}: give the file its original name"
+        )));
+    }
+    let (mut first, mut last, mut steps) = (None, None, 0);
+    while let Some(kind) = up_to_cut(reader.skip_record(), is_killed)? {
+        (first, last) = (first.or(Some(kind)), Some(kind));
+        steps += u64::from(kind == Kind::Step);
+    }
+    if first.map_or(!is_killed, |first| first != Kind::Begin) {
+        return Err(no_start(&file));
+    }
+    if is_killed || matches!(last, Some(Kind::End | Kind::Unfinished)) {
+        return Ok(steps);
+    }
+    Err(refused(format!(
+        "{file} has no end record, and its process is not listed as killed: the journal is incomplete"
+    )))
+}
+
+fn no_start(file: &str) -> ReplayFinding {
+    refused(format!("{file} does not begin with a startup record"))
+}
+
+/// Takes an incomplete record of a killed process for the end of its journal. A process flushes its journal before it
+/// sends anything, so no other server has seen the effects of that record.
+fn up_to_cut<T>(next: Result<Option<T>, ReadError>, is_killed: bool) -> Result<Option<T>, ReadError> {
+    match next {
+        Err(ReadError::Cut { .. }) if is_killed => Ok(None),
+        next => next,
+    }
+}
+
+impl From<ReadError> for ReplayFinding {
+    fn from(error: ReadError) -> ReplayFinding {
+        refused(format!("{error}: an incomplete journal proves nothing"))
+    }
+}
+
+impl ServerJournals<'_> {
+    /// Takes the next record, and reads the one after it. The first call only reads the first record.
     ///
     /// Fails if that record cannot be read or contradicts earlier ones.
-    pub fn pop(&mut self) -> Result<Option<Record>, InputError> {
-        let record = self.next.take();
-        if record.is_some() {
-            self.advance()?;
-        }
-        Ok(record)
-    }
-
-    fn advance(&mut self) -> Result<(), InputError> {
-        self.next = self.read()?;
-        let contradiction = |journal: &ServerJournals, what| InputError::Contradiction {
-            file: journal.file(),
-            step: journal.steps,
-            what,
-        };
-        let real = match &self.next {
-            Some(Record::CoreStart(_)) if self.steps > 0 => {
-                return Err(contradiction(self, "the process starts twice"));
+    pub fn advance(&mut self) -> Result<Option<Record>, ReplayFinding> {
+        let next = self.read()?;
+        let real = match &next {
+            Some(Record::CoreStart(_)) if self.position.step > 0 => {
+                return Err(self.position.contradiction("the process starts twice"));
             }
-            Some(Record::CoreStart(began)) => began.real_time,
+            Some(Record::CoreStart(start)) => start.real_time,
             Some(Record::Step(step, _) | Record::Unfinished(step)) => {
-                self.steps += 1;
+                self.position.step += 1;
                 step.real_time
             }
-            Some(Record::End { steps }) if *steps != self.steps => {
-                return Err(contradiction(self, "the end record has the wrong number of steps"));
+            Some(Record::End { steps }) if *steps != self.position.step => {
+                return Err(self.position.contradiction("the end record has the wrong number of steps"));
             }
             Some(Record::Batch | Record::End { .. }) | None => self.real,
         };
         if real < self.real {
-            return Err(contradiction(self, "the time decreases"));
+            return Err(self.position.contradiction("the time decreases"));
         }
         self.real = real;
-        Ok(())
+        Ok(std::mem::replace(&mut self.next, next))
     }
 
     /// Reads the next record of this incarnation, or the first one of the next.
-    fn read(&mut self) -> Result<Option<Record>, InputError> {
+    fn read(&mut self) -> Result<Option<Record>, ReadError> {
         loop {
-            if let Some(record) = self.open.as_mut().map_or(Ok(None), OpenJournal::next)? {
-                return Ok(Some(record));
+            let record = self.sources.front_mut().map_or(Ok(None), Source::next)?;
+            if record.is_some() || self.sources.len() <= 1 {
+                return Ok(record);
             }
-            let Some(incarnation) = self.incarnations.pop_front() else { return Ok(None) };
-            self.open = Some(match incarnation.source {
-                Source::File { path, is_killed } => OpenJournal::File(Reader::open(&path)?.into(), is_killed),
-                Source::Memory(records, name) => OpenJournal::Memory(records.into_iter(), name),
-            });
-            (self.incarnation, self.steps) = (incarnation.number, 0);
+            self.sources.pop_front();
+            self.position = Position { incarnation: self.position.incarnation + 1, step: 0, ..self.position };
         }
     }
 }
 
-impl OpenJournal {
-    fn next(&mut self) -> Result<Option<Record>, InputError> {
+impl Source<'_> {
+    fn next(&mut self) -> Result<Option<Record>, ReadError> {
         match self {
-            OpenJournal::Memory(records, _) => Ok(records.next()),
-            OpenJournal::File(reader, is_killed) => match reader.next_record() {
-                Err(ReadError::Cut { .. }) if *is_killed => Ok(None),
-                next => Ok(next?),
-            },
+            Source::Memory(records) => Ok(records.next().cloned()),
+            Source::File { reader: Some(reader), is_killed, .. } => {
+                up_to_cut(reader.next_record(), *is_killed)
+            }
+            Source::File { path, reader, .. } => {
+                *reader = Some(Reader::open(path)?.into());
+                self.next()
+            }
         }
     }
 }

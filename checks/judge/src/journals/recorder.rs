@@ -1,87 +1,148 @@
-//! A journal in memory, for simulated runs that are judged at once.
+//! Journals in memory, for simulated runs.
 
-use std::mem;
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::{io, mem};
 
-use raftlab_core::{Body, Config, Durable, Effects, Input, Raft, Time};
-use raftlab_node::journal::{CoreConfig, CoreStart, Record, Step};
+use parking_lot::Mutex;
+use raftlab_core::{Body, Config, Durable, Effects, Input, Message, NodeId, Raft, Rule, Time};
+use raftlab_node::journal::{CoreConfig, CoreStart, Journal, Record, Step};
 use raftlab_node::replica::Observer;
+use raftlab_node::wal::Identity;
 
-/// Records the inputs of one incarnation's core. The outputs are left out: the replay runs the very same core. All
-/// clones share one journal.
-#[derive(Clone, Debug)]
-pub struct Recorder {
-    recorded: Arc<Mutex<Recorded>>,
-    /// Real time in microseconds, shared by all servers of the run.
-    real: Arc<AtomicU64>,
-}
+use super::Journals;
+
+/// Records the inputs of all cores of a cluster. The outputs are left out: the replay runs the very same core. All
+/// clones share the records.
+#[derive(Clone, Debug, Default)]
+pub struct Recorder(Arc<Mutex<Recorded>>);
 
 #[derive(Debug, Default)]
 struct Recorded {
-    records: Vec<Record>,
-    /// Step that the core has started and not finished.
-    current_step: Option<Step>,
+    servers: BTreeMap<NodeId, Vec<Vec<Record>>>,
     /// Number of inputs, plus the number of entries in them.
     size: u64,
 }
 
+/// The observer of one incarnation's core.
+#[derive(Debug)]
+struct Incarnation {
+    recorder: Recorder,
+    server: NodeId,
+    real: Arc<AtomicU64>,
+}
+
 impl Recorder {
-    /// Creates an empty journal. `real` is the current time in microseconds, shared by all servers of the run.
-    pub fn new(real: Arc<AtomicU64>) -> Recorder {
-        Recorder { recorded: Arc::default(), real }
+    /// Starts the journal of a server's next incarnation, and returns the observer for its core. `real` is the current
+    /// time in microseconds, shared by all servers of the run.
+    pub fn start(&self, server: NodeId, real: &Arc<AtomicU64>) -> Box<dyn Observer> {
+        self.0.lock().servers.entry(server).or_default().push(Vec::new());
+        Box::new(Incarnation { recorder: self.clone(), server, real: Arc::clone(real) })
     }
 
-    /// Takes all records. If the core never returned from its last step, it has panicked.
-    pub fn take(&self) -> Vec<Record> {
-        let mut recorded = self.lock();
-        let mut records = mem::take(&mut recorded.records);
-        records.extend(recorded.current_step.take().map(Record::Unfinished));
-        records
+    /// Returns a copy of the journals so far.
+    pub fn journals(&self) -> Journals {
+        Journals::Records(self.0.lock().servers.clone())
+    }
+
+    /// Takes the journals, at the end of a run.
+    pub fn take(&self) -> Journals {
+        Journals::Records(mem::take(&mut self.0.lock().servers))
     }
 
     /// Returns the number of inputs plus the entries in them: a measure of the memory used.
     pub fn size(&self) -> u64 {
-        self.lock().size
-    }
-
-    fn lock(&self) -> std::sync::MutexGuard<'_, Recorded> {
-        self.recorded.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn real(&self) -> u64 {
-        self.real.load(Ordering::Relaxed)
+        self.0.lock().size
     }
 }
 
-impl Observer for Recorder {
+impl Incarnation {
+    /// Changes the records of this incarnation, which grow by `size`.
+    fn edit(&self, size: usize, edit: impl FnOnce(&mut Vec<Record>)) {
+        let mut recorded = self.recorder.0.lock();
+        recorded.size += size as u64;
+        recorded.servers.get_mut(&self.server).and_then(|all| all.last_mut()).map(edit);
+    }
+}
+
+impl Observer for Incarnation {
     fn before_recovery(&mut self, config: &Config, durable: &Durable) {
-        let (config, durable) = (CoreConfig::of(config), durable.clone());
-        let began = CoreStart { real_time: self.real(), config, durable, outcome: None };
-        self.lock().records.push(Record::CoreStart(began.into()));
+        let (real_time, config) = (self.real.load(Ordering::Relaxed), CoreConfig::of(config));
+        let start = CoreStart { real_time, config, durable: durable.clone(), outcome: None };
+        self.edit(0, |records| records.push(Record::CoreStart(start.into())));
     }
 
     fn before_step(&mut self, now: Time, input: &Input) {
         let entries = match input {
-            Input::Receive { message, .. } => match &message.body {
-                Body::AppendEntries { entries, .. } => entries.len() as u64,
-                _ => 0,
-            },
+            Input::Receive { message: Message { body: Body::AppendEntries { entries, .. }, .. }, .. } => {
+                entries.len()
+            }
             _ => 0,
         };
-        let mut recorded = self.lock();
-        recorded.size += 1 + entries;
-        recorded.current_step = Some(Step { real_time: self.real(), now, input: input.clone() });
+        // The step stays unfinished if the core panics in it.
+        let step = Step { real_time: self.real.load(Ordering::Relaxed), now, input: input.clone() };
+        self.edit(1 + entries, |records| records.push(Record::Unfinished(step)));
     }
 
     fn after_step(&mut self, _: &Raft, _: &Effects) {
-        let mut recorded = self.lock();
-        // This method is also called after recovery from disk. Then there is no step to record.
-        let step = recorded.current_step.take();
-        recorded.records.extend(step.map(|step| Record::Step(step, None)));
+        self.edit(0, |records| match records.pop() {
+            Some(Record::Unfinished(step)) => records.push(Record::Step(step, None)),
+            // This method is also called after recovery from disk.
+            other => records.extend(other),
+        });
     }
 
     fn batch_taken(&mut self) {
-        self.lock().records.push(Record::Batch);
+        self.edit(0, |records| records.push(Record::Batch));
     }
+}
+
+impl Journals {
+    /// Writes journals that are in memory to `dir`, as the files that real servers of this `cluster` write. Files also
+    /// hold the outcome of each step, so the steps are repeated, with the rule `without` disabled.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a file cannot be written.
+    pub fn save(&self, dir: &Path, cluster: u128, without: Option<Rule>) -> io::Result<()> {
+        let Journals::Records(servers) = self else { return Ok(()) };
+        for (server, incarnations) in servers {
+            for records in incarnations {
+                save(records, dir, Identity { cluster, server: *server }, without)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn save(records: &[Record], dir: &Path, identity: Identity, without: Option<Rule>) -> io::Result<()> {
+    let [Record::CoreStart(start), records @ ..] = records else { return Ok(()) };
+    let real = Arc::new(AtomicU64::new(start.real_time));
+    let clock = Arc::clone(&real);
+    let (journal, mut observer) =
+        Journal::create_with_clock(dir, identity, move || clock.load(Ordering::Relaxed))?;
+    let config = start.config.config(identity.server).map_err(io::Error::other)?;
+    let config = without.into_iter().fold(config, Config::without);
+    observer.before_recovery(&config, &start.durable);
+    let (mut raft, effects) = Raft::recover(config, start.durable.clone());
+    observer.after_step(&raft, &effects);
+    for record in records {
+        let (Record::Step(step, _) | Record::Unfinished(step)) = record else {
+            if *record == Record::Batch {
+                observer.batch_taken();
+            }
+            continue;
+        };
+        real.store(step.real_time, Ordering::Relaxed);
+        observer.before_step(step.now, &step.input);
+        if matches!(record, Record::Unfinished(_)) {
+            // A journal that is dropped marks its last step as unfinished.
+            return Ok(());
+        }
+        let effects = raft.step(step.now, step.input.clone());
+        observer.after_step(&raft, &effects);
+    }
+    journal.close()
 }

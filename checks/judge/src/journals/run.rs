@@ -1,25 +1,23 @@
 //! Replays all servers of a run together, in the order of real time.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
+use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
-use raftlab_core::{Config, DiskQueue, Durable, Index, Input, LogId, NodeId, Raft, Rule, Span, Voters};
+use raftlab_core::{Config, DiskQueue, Durable, Index, Input, LogId, Membership, NodeId, Raft, Span, Voters};
 use raftlab_model::{self as model, Ghosts};
-use raftlab_node::journal::{self, CoreStart, Record, Step};
+use raftlab_node::journal::{CoreStart, Record, Step};
+use raftlab_viewer::Verdict;
 
-use super::Options;
 use super::applied_log::AppliedLog;
 use super::events::{Cause, Events};
 use super::figures::Figures;
 use super::properties::{PropertyChecks, When};
-use super::read::{self, InputError, Position, ServerJournals};
-use super::report::{Finding, Kind, Report, Totals};
+use super::read::{self, Position, ServerJournals, missing};
+use super::report::{FindingKind, ReplayFinding, Report, Totals, refused};
 use super::sent_messages::SentMessages;
 use super::server::{Divergence, RecordedOutcome, Server, StepResult};
-use super::state_machine::StateMachine;
 use super::writes::Writes;
+use super::{Journals, Options};
 
 /// Number of steps between two checks of the whole cluster.
 const FULL_CHECK_INTERVAL: u64 = 10_000;
@@ -29,12 +27,13 @@ const FULL_CHECK_INTERVAL: u64 = 10_000;
 const STEPS_WITH_ALL_EVENTS: u64 = 2_000;
 
 /// A run that is being replayed.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Run {
-    journals: BTreeMap<NodeId, ServerJournals>,
+    options: Options,
+    /// Servers that have journals.
+    recorded: Vec<NodeId>,
     /// Servers after the last step.
     pub servers: BTreeMap<NodeId, Server>,
-    pub(super) state_machines: BTreeMap<NodeId, StateMachine>,
     pub(super) applied_log: AppliedLog,
     pub(super) sent: SentMessages,
     pub(super) writes: Writes,
@@ -43,120 +42,36 @@ pub struct Run {
     /// Results of the checks.
     pub checks: PropertyChecks,
     pub(super) totals: Totals,
-    /// Numbers for reports. `None` if the journals were kept in memory.
-    figures: Option<Figures>,
-    /// Events for the viewer. `None` if the journals were kept in memory.
-    events: Option<Events>,
+    /// Numbers for reports, and events for the viewer. `None` if only the verdict is needed.
+    shown: Option<(Figures, Events)>,
     /// Highest commitIndex that any server has had.
     pub(super) highest_commit: Index,
     /// Fingerprints of the snapshots that servers took themselves, by the last entry of the snapshot.
     pub(super) snapshots_taken: BTreeMap<LogId, u64>,
-    findings: Vec<Finding>,
-    /// Initial voters of the cluster.
+    findings: Vec<ReplayFinding>,
+    /// Initial voters of the first server that is one of them.
     initial_voters: Option<Voters>,
-    /// Servers that were started with other initial voters on purpose.
-    edited: BTreeSet<NodeId>,
-    has_host_bugs: bool,
-    replaced_disks: BTreeSet<NodeId>,
+    /// Largest initial configuration of any server. Servers that joined later do not know it.
+    pub(super) initial: Membership,
     /// Records of incarnations that started from a replaced disk. They are replayed only if the server takes part.
     held_back: BTreeMap<NodeId, Vec<(Position, Record)>>,
-    without: Option<Rule>,
-    /// Number of replayed steps at which the whole cluster is checked next.
-    next_full_check: u64,
     scratch: Vec<u8>,
 }
 
+/// The result of replaying some records. An error ends the replay: the journals are missing, damaged or contradictory,
+/// or a server's output differs from that of the replayed core, so that its later steps cannot be checked.
+type Replayed = Result<(), ReplayFinding>;
+
 impl Position {
-    fn finding(self, kind: Kind, message: String) -> Finding {
-        Finding { kind, position: Some(self), property: None, message }
-    }
-}
-
-/// The reason why a replay stops before the journals end.
-#[derive(Debug)]
-pub enum Stop {
-    /// The journals cannot be checked: one is missing, damaged or contradictory.
-    Input(InputError),
-    /// A server's recorded output differs from that of the replayed core, so its later steps cannot be checked.
-    Diverged(Finding),
-}
-
-impl From<InputError> for Stop {
-    fn from(error: InputError) -> Stop {
-        Stop::Input(error)
+    fn finding(self, kind: FindingKind, message: String) -> ReplayFinding {
+        ReplayFinding::new(kind, Some(self), message)
     }
 }
 
 impl Run {
-    /// Finds the journals in a directory and checks that they are complete.
-    ///
-    /// # Errors
-    ///
-    /// Fails if a journal is missing or incomplete.
-    pub fn open(dir: &Path, options: &Options) -> Result<Run, InputError> {
-        let (found, steps) = read::find(dir, &options.killed)?;
-        for (id, starts) in &options.starts {
-            if found.get(id).map_or(0, |incarnations| incarnations.len() as u64) < *starts {
-                return Err(InputError::Missing(
-                    journal::name(*id, *starts),
-                    "the run started this incarnation",
-                ));
-            }
-        }
-        let incarnations = found.values().map(|incarnations| incarnations.len() as u64).sum();
-        let totals = Totals { servers: found.len() as u64, incarnations, ..Totals::default() };
-        let journals =
-            found.into_iter().map(|(id, incarnations)| Ok((id, ServerJournals::new(incarnations)?)));
-        let run = Run::new(journals.collect::<Result<_, InputError>>()?, totals, options);
-        let is_brief = steps > STEPS_WITH_ALL_EVENTS || options.all_events_from.is_some();
-        let mut events = Events::new(is_brief, options.faults.clone());
-        events.all_from = options.all_events_from;
-        Ok(Run { figures: Some(Figures::new(options.faults.clone())), events: Some(events), ..run })
-    }
-
-    /// Opens journals that were kept in memory.
-    ///
-    /// # Errors
-    ///
-    /// Fails if their first records are invalid.
-    pub fn from_records(
-        recorded: BTreeMap<NodeId, Vec<Vec<Record>>>,
-        options: &Options,
-    ) -> Result<Run, InputError> {
-        let incarnations = recorded.values().map(|incarnations| incarnations.len() as u64).sum();
-        let totals = Totals { servers: recorded.len() as u64, incarnations, ..Totals::default() };
-        let journals = recorded
-            .into_iter()
-            .map(|(id, incarnations)| Ok((id, ServerJournals::new(read::from_records(id, incarnations)?)?)));
-        Ok(Run::new(journals.collect::<Result<_, InputError>>()?, totals, options))
-    }
-
     /// Creates a run before its first step.
-    pub(super) fn new(journals: BTreeMap<NodeId, ServerJournals>, totals: Totals, options: &Options) -> Run {
-        Run {
-            journals,
-            servers: BTreeMap::new(),
-            state_machines: BTreeMap::new(),
-            applied_log: AppliedLog::default(),
-            sent: SentMessages::default(),
-            writes: Writes::new(options.keys.clone()),
-            now_us: 0,
-            checks: PropertyChecks::default(),
-            findings: Vec::new(),
-            totals,
-            figures: None,
-            events: None,
-            initial_voters: None,
-            edited: options.edited.clone(),
-            has_host_bugs: options.has_host_bugs,
-            replaced_disks: options.replaced_disks.clone(),
-            held_back: BTreeMap::new(),
-            without: options.without,
-            highest_commit: Index(0),
-            snapshots_taken: BTreeMap::new(),
-            next_full_check: FULL_CHECK_INTERVAL,
-            scratch: Vec::new(),
-        }
+    pub fn new(options: &Options) -> Run {
+        Run { options: options.clone(), writes: Writes::new(options.keys.clone()), ..Run::default() }
     }
 
     /// Replays all journals.
@@ -164,28 +79,37 @@ impl Run {
     /// # Errors
     ///
     /// Returns why the replay stopped early.
-    pub fn replay(&mut self) -> Result<(), Stop> {
-        while let Some(id) = self.next() {
-            self.take(id)?;
-            while let Some(Record::Batch | Record::End { .. }) = self.journals[&id].peek() {
-                self.take(id)?;
+    pub fn replay(&mut self, journals: &Journals) -> Replayed {
+        let (mut journals, steps) = read::open(journals, &self.options)?;
+        for journal in &mut journals {
+            self.totals.servers += 1;
+            self.totals.incarnations += journal.sources.len() as u64;
+            self.recorded.push(journal.position.id);
+            journal.advance()?;
+        }
+        let Options { faults, all_events_from, is_verdict_only, .. } = &self.options;
+        let mut events =
+            Events::new(steps > STEPS_WITH_ALL_EVENTS || all_events_from.is_some(), faults.clone());
+        events.all_from = *all_events_from;
+        self.shown = (!is_verdict_only).then(|| (Figures::new(faults.clone()), events));
+        let mut next_full_check = FULL_CHECK_INTERVAL;
+        while let Some(journal) = self.earliest(&mut journals) {
+            self.take(journal)?;
+            while let Some(Record::Batch | Record::End { .. }) = journal.next {
+                self.take(journal)?;
             }
-            if self.totals.steps >= self.next_full_check {
-                self.next_full_check = self.totals.steps + FULL_CHECK_INTERVAL;
-                self.run_full_check(id);
+            if self.totals.steps >= next_full_check {
+                next_full_check = self.totals.steps + FULL_CHECK_INTERVAL;
+                self.run_full_check(journal.position);
             }
         }
-        if let Some(id) = self.servers.keys().next() {
-            self.run_full_check(*id);
+        if let Some(journal) = journals.iter().find(|journal| self.servers.contains_key(&journal.position.id))
+        {
+            self.run_full_check(journal.position);
         }
+        let why = "this server is an initial voter, and may have been part of a majority";
         let mut initial_voters = self.initial_voters.iter().flat_map(Voters::iter);
-        match initial_voters.find(|voter| !self.journals.contains_key(voter)) {
-            Some(id) => {
-                let why = "this server is an initial voter, and may have been part of a majority";
-                Err(InputError::Missing(journal::name(id, 1), why).into())
-            }
-            None => Ok(()),
-        }
+        initial_voters.find(|id| !self.recorded.contains(id)).map_or(Ok(()), |id| Err(missing((id, 1), why)))
     }
 
     /// Returns the current state of each server in the form of the model. Unsynced writes count as written. A server
@@ -198,104 +122,97 @@ impl Run {
             .map(|(id, server)| {
                 let applied = (1..=end.0.min(server.highest_applied.0)).map(Index);
                 let applied: Vec<_> = applied.filter_map(|index| self.applied_log.entry(index)).collect();
-                let ghosts = Ghosts { committed_in: vec![term; applied.len()], applied, ..server.ghosts() };
-                let mut own = server.in_model(&server.raft);
-                server.unsynced().writes().iter().for_each(|write| own.disk.apply(write));
-                (own.writing, own.queue) = (None, DiskQueue::default());
+                let ghosts =
+                    Ghosts { committed_in: vec![term; applied.len()], applied, ..server.ghosts.clone() };
+                let mut model = server.in_model(&server.raft);
+                server.unsynced().writes().iter().for_each(|write| model.disk.apply(write));
+                (model.writing, model.queue) = (None, DiskQueue::default());
                 if !running.contains(id) {
-                    (own.raft, _) = Raft::recover(Arc::new(server.raft.config().clone()), own.disk.clone());
-                    own.applied = own.raft.log().base().index;
+                    (model.raft, _) =
+                        Raft::recover(Arc::new(server.raft.config().clone()), model.disk.clone());
+                    model.applied = model.raft.log().base().index;
                 }
-                model::Server { ghosts, ..own }
+                model::Server { ghosts, ..model }
             })
             .collect()
     }
 
     /// Returns the report. `stopped` is the reason if the replay stopped early.
-    pub fn report(mut self, stopped: Option<Stop>, took: Duration) -> Report {
+    pub fn report(mut self, stopped: Option<ReplayFinding>) -> Report {
         let writes = stopped.is_none().then_some(self.writes.list);
-        match stopped {
-            Some(Stop::Input(error)) => self.findings.push(Finding::of_input(&error)),
-            Some(Stop::Diverged(finding)) => self.findings.push(finding),
-            None => {}
-        }
-        self.totals.applied = self.applied_log.end().0;
-        self.totals.leaders = self.servers.values().map(|server| server.led_terms.len() as u64).sum();
-        if let Some(figures) = &mut self.figures {
+        self.findings.extend(stopped);
+        let leaders = self.servers.values().map(|server| server.ghosts.led_terms.len() as u64).sum();
+        let totals = Totals { applied: self.applied_log.end().0, leaders, ..self.totals };
+        if let Some((figures, events)) = &mut self.shown {
             figures.keep_last_advance();
             for (id, server) in &self.servers {
-                let digest =
-                    self.state_machines.get(id).map(|state_machine| state_machine.digest).unwrap_or_default();
-                figures.set_applied(*id, server.applied, digest);
+                figures.set_applied(*id, server.applied, server.state_machine.digest);
             }
-        }
-        if let Some(events) = &mut self.events {
             events.finish(&self.servers);
         }
-        let figures = self.figures.take().unwrap_or_default();
-        let events = self.events.take().unwrap_or_default();
-        Report { figures, events, writes, ..Report::new(self.findings, &self.checks, self.totals, took) }
+        let verdict = match self.findings.iter().map(|finding| finding.kind).max() {
+            Some(worst) => worst.verdict(),
+            None if leaders == 0 || totals.applied == 0 => Verdict::Vacuous,
+            None => Verdict::Verified,
+        };
+        let (figures, events) = self.shown.unwrap_or_default();
+        Report {
+            verdict,
+            totals,
+            findings: self.findings,
+            properties: self.checks.all,
+            figures,
+            events,
+            writes,
+        }
     }
 
-    /// Returns the server whose next record is the earliest.
+    /// Returns the journals whose next record is the earliest.
     ///
     /// Several records can have the same time. Causes must come before their effects: a finished write first, then
     /// other local events, then messages whose sending was already replayed.
-    fn next(&self) -> Option<NodeId> {
-        let real = self
-            .journals
-            .values()
-            .filter(|journal| journal.peek().is_some())
-            .map(ServerJournals::real)
-            .min()?;
-        let rank = |id: NodeId, journal: &ServerJournals| match journal.peek() {
+    fn earliest<'a, 'b>(&self, journals: &'a mut [ServerJournals<'b>]) -> Option<&'a mut ServerJournals<'b>> {
+        let rank = |journal: &ServerJournals| match &journal.next {
             Some(Record::Step(Step { input: Input::Persisted(_), .. }, _)) => 0,
             Some(Record::Step(Step { input: Input::Receive { from, message }, .. }, _)) => {
-                2 + u8::from(!self.sent.has(*from, id, message))
+                2 + u8::from(!self.sent.has(*from, journal.position.id, message))
             }
             _ => 1,
         };
-        let now: Vec<_> = self
-            .journals
-            .iter()
-            .filter(|(_, journal)| journal.peek().is_some() && journal.real() == real)
-            .collect();
-        match now.as_slice() {
-            [(id, _)] => Some(**id),
-            several => several.iter().min_by_key(|(id, journal)| rank(**id, journal)).map(|(id, _)| **id),
-        }
+        let unfinished = journals.iter_mut().filter(|journal| journal.next.is_some());
+        unfinished.min_by(|a, b| a.real.cmp(&b.real).then_with(|| rank(a).cmp(&rank(b))))
     }
 
-    /// Checks the whole cluster. Violations are reported at the current position of server `id`.
-    fn run_full_check(&mut self, id: NodeId) {
+    /// Checks the whole cluster, and reports violations at this position.
+    fn run_full_check(&mut self, at: Position) {
         self.check_all();
-        let start = Position { id, incarnation: 0, step: 0 };
-        let at = self.journals.get(&id).map_or(start, |journal| journal.position(id));
         self.report_violations(at, || "at or before this step".into());
     }
 
     /// Adds a finding for each new violation. `event` describes what happened.
     fn report_violations(&mut self, at: Position, event: impl Fn() -> String) {
         for (property, why) in self.checks.new_violations() {
-            if let Some(events) = &mut self.events {
+            if let Some((_, events)) = &mut self.shown {
                 events.violate(at.id, property, &why, &self.servers);
             }
-            let finding = at.finding(Kind::Violated, format!("{}: {why}", event()));
-            self.findings.push(Finding { property: Some(property), ..finding });
+            let finding = at.finding(FindingKind::Violated, format!("{}: {why}", event()));
+            self.findings.push(ReplayFinding { property: Some(property), ..finding });
         }
     }
 
-    fn take(&mut self, id: NodeId) -> Result<(), Stop> {
-        let Some(journal) = self.journals.get_mut(&id) else { return Ok(()) };
-        let at = journal.position(id);
-        self.now_us = journal.real();
-        let Some(record) = journal.pop()? else { return Ok(()) };
+    /// Takes the next record of a server, and replays it unless it is held back.
+    fn take(&mut self, journal: &mut ServerJournals) -> Replayed {
+        let (at, id) = (journal.position, journal.position.id);
+        self.now_us = journal.real;
+        let Some(record) = journal.advance()? else { return Ok(()) };
         match &record {
-            Record::CoreStart(began) if self.has_lost_data_on_purpose(id, began) => {
+            Record::CoreStart(start) if self.has_lost_data_on_purpose(id, start) => {
                 self.held_back.insert(id, Vec::new());
             }
             Record::CoreStart(_) => _ = self.held_back.remove(&id),
-            Record::Step(Step { input: Input::Receive { from, message }, .. }, _) => {
+            Record::Step(Step { input: Input::Receive { from, message }, .. }, _)
+                if !self.held_back.is_empty() =>
+            {
                 if !self.sent.has(*from, id, message) {
                     self.replay_held_back(*from)?;
                 }
@@ -309,40 +226,34 @@ impl Run {
     }
 
     /// Returns whether a server starts from a disk that was replaced, and needs others to commit anything.
-    fn has_lost_data_on_purpose(&self, id: NodeId, began: &CoreStart) -> bool {
-        let Some(server) = self.servers.get(&id).filter(|_| self.replaced_disks.contains(&id)) else {
+    fn has_lost_data_on_purpose(&self, id: NodeId, start: &CoreStart) -> bool {
+        let Some(server) = self.servers.get(&id).filter(|_| self.options.replaced_disks.contains(&id)) else {
             return false;
         };
-        let (raft, _) = Raft::recover(server.raft.config().clone(), began.durable.clone());
-        !server.can_contain_after_crash(&began.durable)
+        let (raft, _) = Raft::recover(server.raft.config().clone(), start.durable.clone());
+        !server.can_contain_after_crash(&start.durable)
             && !raft.membership().voters().majority_satisfies(|voter| voter == id)
     }
 
-    fn replay_held_back(&mut self, id: NodeId) -> Result<(), Stop> {
+    fn replay_held_back(&mut self, id: NodeId) -> Replayed {
         let mut records = self.held_back.remove(&id).into_iter().flatten();
         records.try_for_each(|(at, record)| self.replay_record(at, record))
     }
 
-    fn replay_record(&mut self, at: Position, record: Record) -> Result<(), Stop> {
+    fn replay_record(&mut self, at: Position, record: Record) -> Replayed {
         let id = at.id;
         match record {
-            Record::CoreStart(began) => self.start(at, &began),
+            Record::CoreStart(start) => self.start(at, &start),
             Record::Step(taken, Some(outcome)) => self.step(at, taken, RecordedOutcome::Outcome(&outcome)),
             Record::Step(taken, None) => self.step(at, taken, RecordedOutcome::Unrecorded),
             Record::Unfinished(taken) => self.step(at, taken, RecordedOutcome::Panic),
             Record::Batch => {
                 let batch = self.servers.get_mut(&id).map(Server::start_write);
-                match batch.unwrap_or(Err("a disk write starts before the server has started")) {
-                    Ok(result) => {
-                        self.process_output(at, &result);
-                        if let Some(events) = &mut self.events {
-                            events.release(id, &result);
-                        }
-                    }
-                    Err(what) => {
-                        let file = journal::name(id, at.incarnation);
-                        return Err(InputError::Contradiction { file, step: at.step, what }.into());
-                    }
+                let batch = batch.unwrap_or(Err("a disk write starts before the server has started"));
+                let result = batch.map_err(|what| at.contradiction(what))?;
+                self.process_output(id, &result);
+                if let Some((_, events)) = &mut self.shown {
+                    events.release(id, &result);
                 }
                 Ok(())
             }
@@ -351,69 +262,76 @@ impl Run {
     }
 
     /// Replays the start of a process.
-    fn start(&mut self, at: Position, began: &CoreStart) -> Result<(), Stop> {
-        let id = at.id;
-        let file = || journal::name(id, at.incarnation);
-        let config = began.config.config(id);
-        let config = config.map_err(|error| InputError::InvalidConfig { file: file(), error })?;
-        if config.initial_membership().voters().contains(id) {
-            let initial_voters =
-                self.initial_voters.get_or_insert_with(|| began.config.initial_voters.clone());
-            if *initial_voters != began.config.initial_voters && !self.edited.contains(&id) {
-                return Err(InputError::OtherInitialVoters(file()).into());
-            }
-        }
-        let config = Arc::new(self.without.iter().fold(config, |config, rule| config.without(*rule)));
+    fn start(&mut self, at: Position, start: &CoreStart) -> Replayed {
+        let (id, config) = (at.id, self.config(at, start)?);
         let is_first = !self.servers.contains_key(&id);
-        if is_first && began.durable != Durable::default() {
-            return Err(InputError::NotFromStart(file()).into());
+        if is_first && start.durable != Durable::default() {
+            return Err(refused(format!(
+                "{} is the first journal of its server, but the disk was not empty: record from the first start on",
+                at.file()
+            )));
         }
-        let lost = if self.has_host_bugs { None } else { self.check_disk(at, began) };
+        let lost = if self.options.has_host_bugs { None } else { self.check_disk(at, start) };
         let confirmed = self.servers.get(&id).map(|server| server.disk.log.last().index);
-        let found = began.durable.log.last().index;
+        let found = start.durable.log.last().index;
         let truncated_after = confirmed.filter(|confirmed| found < *confirmed).map(|_| found);
-        let stop = |divergence: Divergence| {
-            Stop::Diverged(at.finding(Kind::Diverged, format!("on start: {}", divergence.why)))
-        };
-        let result = self.recover(id, config, began).map_err(stop)?;
-        self.state_machines.insert(id, StateMachine::default());
-        self.process_output(at, &result);
-        self.record_event(id, began.real_time, Cause::Start, &result);
-        if let (Some(events), Some(lost)) = (&mut self.events, lost) {
+        let diverged = |Divergence { why, .. }| at.finding(FindingKind::Diverged, format!("on start: {why}"));
+        let result = self.recover(id, config, start).map_err(diverged)?;
+        self.process_output(id, &result);
+        self.record_event(id, start.real_time, Cause::Start, &result);
+        if let (Some((_, events)), Some(lost)) = (&mut self.shown, lost) {
             events.violate(id, "confirmed writes survive a restart", &lost, &self.servers);
         }
-        let server = &self.servers[&id];
         if !is_first {
-            self.checks.check_step(server, None, true, &self.applied_log);
+            self.checks.check_step(&self.servers[&id], None, true, &self.applied_log);
         }
         if let Some(after) = truncated_after {
-            self.checks.check_committed(&self.servers, after, &self.applied_log);
+            self.check_committed(after);
         }
-        self.checks.check_cluster(&self.servers, Some(id), &self.applied_log);
+        self.check_cluster(Some(id));
         self.report_violations(at, || "on start".into());
         self.servers.entry(id).and_modify(|server| server.before = server.raft.clone());
-        self.update_figures(id, began.real_time);
         Ok(())
+    }
+
+    /// Returns the settings with which a process started. All initial voters must agree on who they are.
+    fn config(&mut self, at: Position, start: &CoreStart) -> Result<Arc<Config>, ReplayFinding> {
+        let (file, voters) = (at.file(), &start.config.initial_voters);
+        let invalid =
+            |error| refused(format!("{file} records that its server started with invalid settings: {error}"));
+        let config = start.config.config(at.id).map_err(invalid)?;
+        if voters.contains(at.id)
+            && self.initial_voters.get_or_insert_with(|| voters.clone()) != voters
+            && !self.options.edited.contains(&at.id)
+        {
+            return Err(refused(format!(
+                "{file} has other initial voters than the journals of other servers"
+            )));
+        }
+        if voters.len() >= self.initial.voters().len() {
+            self.initial = config.initial_membership().clone();
+        }
+        Ok(Arc::new(self.options.without.into_iter().fold(config, Config::without)))
     }
 
     fn recover(
         &mut self,
         id: NodeId,
         config: Arc<Config>,
-        began: &CoreStart,
+        start: &CoreStart,
     ) -> Result<StepResult, Divergence> {
         if let Some(server) = self.servers.get_mut(&id) {
-            return server.restart(config, began);
+            return server.restart(config, start);
         }
-        let (server, result) = Server::start(&config, began)?;
+        let (server, result) = Server::start(&config, start)?;
         self.servers.insert(id, server);
         Ok(result)
     }
 
     /// Checks that a restarted server found a disk that its previous process can have left behind. If not, returns what
     /// is wrong, in a sentence.
-    fn check_disk(&mut self, at: Position, began: &CoreStart) -> Option<String> {
-        let found = &began.durable;
+    fn check_disk(&mut self, at: Position, start: &CoreStart) -> Option<String> {
+        let found = &start.durable;
         let server = self.servers.get(&at.id)?;
         if server.can_contain_after_crash(found) {
             return None;
@@ -436,52 +354,44 @@ impl Run {
         let message = format!(
             "on start: the disk holds {found}, but in the previous incarnation it had confirmed {confirmed}"
         );
-        self.findings.push(at.finding(Kind::Diverged, message));
+        self.findings.push(at.finding(FindingKind::Diverged, message));
         Some(lost)
     }
 
     /// Replays a step of one server, compares it with the journal, and checks the properties.
-    fn step(&mut self, at: Position, taken: Step, recorded: RecordedOutcome<'_>) -> Result<(), Stop> {
+    fn step(&mut self, at: Position, taken: Step, recorded: RecordedOutcome<'_>) -> Replayed {
         let id = at.id;
         self.totals.steps += 1;
         if let Input::Receive { from, message } = &taken.input
-            && !self.has_host_bugs
+            && !self.options.has_host_bugs
             && !self.sent.has(*from, id, message)
         {
-            return Err(self.never_sent(at, *from, format!("{message:?}")).into());
+            if !self.recorded.contains(from) {
+                return Err(missing((*from, 1), "another server received messages from it"));
+            }
+            let Position { incarnation, step, .. } = at;
+            return Err(refused(format!(
+                "{id}, incarnation {incarnation}, step {step}: received {message:?} from {from}, but the journals of \
+                 {from} do not contain it"
+            )));
         }
         let Some(server) = self.servers.get_mut(&id) else { return Ok(()) };
         let result = server
             .step(&taken, recorded, &mut self.scratch)
             .map_err(|divergence| self.diverged(at, &taken, recorded, &divergence))?;
-        self.process_output(at, &result);
+        self.process_output(id, &result);
         self.record_event(id, taken.real_time, Cause::Input(&taken.input), &result);
         self.check_step(id, &taken.input, &result);
         self.report_violations(at, || format!("on {:?}", taken.input));
-        self.update_figures(id, taken.real_time);
         self.servers.entry(id).and_modify(|server| server.catch_up(taken));
         Ok(())
     }
 
     fn record_event(&mut self, id: NodeId, real: u64, cause: Cause<'_>, result: &StepResult) {
-        if let Some(events) = &mut self.events {
+        if let Some((figures, events)) = &mut self.shown {
             events.record(real, id, cause, &self.servers, result);
+            figures.update(real, &self.servers[&id]);
         }
-    }
-
-    fn update_figures(&mut self, id: NodeId, real: u64) {
-        if let (Some(figures), Some(server)) = (&mut self.figures, self.servers.get(&id)) {
-            figures.update(real, server);
-        }
-    }
-
-    fn never_sent(&self, at: Position, from: NodeId, message: String) -> InputError {
-        if !self.journals.contains_key(&from) {
-            let file = journal::name(from, 1);
-            return InputError::Missing(file, "another server received messages from it");
-        }
-        let Position { id: server, incarnation, step } = at;
-        InputError::NeverSent { server, incarnation, step, from, message }
     }
 
     /// Returns the finding for a step that does not match the journal. If both core and process panicked, the core is
@@ -492,14 +402,14 @@ impl Run {
         taken: &Step,
         recorded: RecordedOutcome<'_>,
         divergence: &Divergence,
-    ) -> Stop {
+    ) -> ReplayFinding {
         let Divergence { why, core_panicked } = divergence;
         let message = format!("on {:?}: {why}", taken.input);
         if matches!(recorded, RecordedOutcome::Panic) && *core_panicked {
             self.checks.record(When::Replay, &Err(why.clone()));
             let property = self.checks.new_violations().first().map(|(name, _)| *name);
-            return Stop::Diverged(Finding { property, ..at.finding(Kind::Violated, message) });
+            return ReplayFinding { property, ..at.finding(FindingKind::Violated, message) };
         }
-        Stop::Diverged(at.finding(Kind::Diverged, message))
+        at.finding(FindingKind::Diverged, message)
     }
 }

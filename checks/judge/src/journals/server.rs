@@ -8,10 +8,12 @@ use std::sync::Arc;
 
 use raftlab_core::{
     Answer, Config, DiskQueue, Durable, Effects, Index, Input, Message, NodeId, Outbox, Part, Raft, Snapshot,
-    Term, Voters, Write,
+    Write,
 };
-use raftlab_model::{self as model, AppliedHistory, CommitQuorum, Ghosts, Observed, panic_message};
+use raftlab_model::{self as model, AppliedHistory, Ghosts, Observed, panic_message};
 use raftlab_node::journal::{CoreStart, Outcome, Step};
+
+use super::state_machine::StateMachine;
 
 /// A replayed server.
 #[derive(Debug)]
@@ -30,12 +32,9 @@ pub struct Server {
     pub applied: Index,
     /// Last index that the state machine applied in any incarnation.
     pub highest_applied: Index,
-    /// Terms in which the server was leader, in order.
-    pub led_terms: Vec<Term>,
-    /// Highest commitIndex in any incarnation.
-    pub highest_commit: Index,
-    /// Entries that the server committed as leader with another configuration than the initial one.
-    pub commit_quorums: Vec<CommitQuorum>,
+    /// History that properties read, such as the terms led. The applied entries are not part of it.
+    pub ghosts: Ghosts,
+    pub(super) state_machine: StateMachine,
 }
 
 /// A difference between what a process did and what the core does.
@@ -89,21 +88,20 @@ impl Server {
     /// # Errors
     ///
     /// Fails if its core does not do what was recorded.
-    pub fn start(config: &Arc<Config>, began: &CoreStart) -> Result<(Server, StepResult), Divergence> {
-        let (raft, effects) = recover(config, began)?;
+    pub fn start(config: &Arc<Config>, start: &CoreStart) -> Result<(Server, StepResult), Divergence> {
+        let (raft, effects) = recover(config, start)?;
         let mut server = Server {
             before: raft.clone(),
             raft,
-            disk: began.durable.clone(),
+            disk: start.durable.clone(),
             writing: None,
             queue: DiskQueue::default(),
             applied: Index(0),
             highest_applied: Index(0),
-            led_terms: Vec::new(),
-            highest_commit: Index(0),
-            commit_quorums: Vec::new(),
+            ghosts: Ghosts::default(),
+            state_machine: StateMachine::default(),
         };
-        let result = server.take(effects);
+        let result = server.take(effects, StepResult::default());
         Ok((server, result))
     }
 
@@ -113,12 +111,13 @@ impl Server {
     /// # Errors
     ///
     /// Fails if its core does not do what was recorded.
-    pub fn restart(&mut self, config: Arc<Config>, began: &CoreStart) -> Result<StepResult, Divergence> {
-        let (raft, effects) = recover(&config, began)?;
+    pub fn restart(&mut self, config: Arc<Config>, start: &CoreStart) -> Result<StepResult, Divergence> {
+        let (raft, effects) = recover(&config, start)?;
         (self.before, _) = Raft::recover(config, self.disk.clone());
-        (self.raft, self.disk) = (raft, began.durable.clone());
+        (self.raft, self.disk) = (raft, start.durable.clone());
         (self.writing, self.queue, self.applied) = (None, DiskQueue::default(), Index(0));
-        Ok(self.take(effects))
+        self.state_machine = StateMachine::default();
+        Ok(self.take(effects, StepResult::default()))
     }
 
     /// Returns whether the disk can contain `found` after a crash.
@@ -223,9 +222,7 @@ impl Server {
             RecordedOutcome::Outcome(recorded) => compare(recorded, &self.raft, &effects, scratch)?,
             RecordedOutcome::Unrecorded => {}
         }
-        let later = self.take(effects);
-        finished.extend(later);
-        Ok(finished)
+        Ok(self.take(effects, finished))
     }
 
     /// Repeats the last step on the core in `before`, to prepare for the next step.
@@ -233,14 +230,12 @@ impl Server {
         drop(self.before.step(step.now, step.input));
     }
 
-    /// Returns the `effects` that need not wait for fsync, and queues the rest for the disk, as a real server does.
-    fn take(&mut self, mut effects: Effects) -> StepResult {
-        let mut result = StepResult {
-            sent: effects.take_at_once(),
-            answer: effects.answer,
-            restarts_timer: effects.restart.contains(&raftlab_core::Timer::Election),
-            ..StepResult::default()
-        };
+    /// Adds the `effects` that need not wait for fsync to `result`, and queues the rest for the disk, as a real server
+    /// does.
+    fn take(&mut self, mut effects: Effects, mut result: StepResult) -> StepResult {
+        result.sent.extend(effects.take_at_once());
+        result.answer = effects.answer;
+        result.restarts_timer = effects.restart.contains(&raftlab_core::Timer::Election);
         for write in effects.writes() {
             match write {
                 Write::Log { after, .. } => {
@@ -251,44 +246,17 @@ impl Server {
             }
         }
         result.add(self.queue.release_or_keep(effects));
-        if self.raft.is_leader() && self.led_terms.last() != Some(&self.raft.term()) {
-            self.led_terms.push(self.raft.term());
-        }
-        self.highest_commit = self.highest_commit.max(self.raft.commit());
+        self.ghosts.note_leadership(&self.raft);
+        self.ghosts.highest_commit = self.ghosts.highest_commit.max(self.raft.commit());
         result
     }
 
     /// Returns the server as the properties see it, with the log after `after`. `after` must not be before the start of
     /// the log.
-    pub fn observed<'a>(
-        &'a self,
-        ghosts: &'a Ghosts,
-        after: Index,
-        history: &'a dyn AppliedHistory,
-    ) -> Observed<'a> {
-        let (raft, disk, applied) = (&self.raft, &self.disk, self.applied);
+    pub fn observed<'a>(&'a self, after: Index, history: &'a dyn AppliedHistory) -> Observed<'a> {
+        let (raft, disk, ghosts, applied) = (&self.raft, &self.disk, &self.ghosts, self.applied);
         let is_synced = self.writing.is_none() && self.queue.waiting().is_none();
         Observed { raft, disk, ghosts, applied, machine: None, after, is_synced, history: Some(history) }
-    }
-
-    /// Returns the history that properties read (ghost variables), such as the terms led. Omits the applied entries.
-    pub fn ghosts(&self) -> Ghosts {
-        Ghosts {
-            led_terms: self.led_terms.clone(),
-            highest_commit: self.highest_commit,
-            commit_quorums: self.commit_quorums.clone(),
-            ..Ghosts::default()
-        }
-    }
-
-    /// Records which configuration the leader used to commit the entries after `before`.
-    pub fn record_commit_quorum(&mut self, before: Index, initial_voters: &Voters) {
-        let (to, used) = (self.raft.commit(), self.raft.membership());
-        match self.commit_quorums.last_mut().filter(|last| last.members == *used) {
-            Some(last) => last.to = to,
-            None if used.voters() == initial_voters => {}
-            None => self.commit_quorums.push(CommitQuorum { from: before.next(), to, members: used.clone() }),
-        }
     }
 }
 
@@ -317,30 +285,12 @@ impl StepResult {
             self.truncated_after = Some(self.truncated_after.map_or(left, |index| index.min(left)));
         }
     }
-
-    fn extend(&mut self, later: StepResult) {
-        let StepResult {
-            sent,
-            released,
-            unchanged_to,
-            snapshots,
-            truncated_after: _,
-            answer,
-            restarts_timer,
-        } = later;
-        self.sent.extend(sent);
-        self.released.extend(released);
-        self.unchanged_to = unchanged_to.or(self.unchanged_to);
-        self.snapshots.extend(snapshots);
-        self.answer = answer;
-        self.restarts_timer |= restarts_timer;
-    }
 }
 
 /// Recovers a core from its disk, and compares the outcome with the recorded one.
-fn recover(config: &Arc<Config>, began: &CoreStart) -> Result<(Raft, Effects), Divergence> {
-    let (raft, effects) = Raft::recover(Arc::clone(config), began.durable.clone());
-    let recorded = began.outcome.as_ref();
+fn recover(config: &Arc<Config>, start: &CoreStart) -> Result<(Raft, Effects), Divergence> {
+    let (raft, effects) = Raft::recover(Arc::clone(config), start.durable.clone());
+    let recorded = start.outcome.as_ref();
     recorded.map_or(Ok(()), |recorded| compare(recorded, &raft, &effects, &mut Vec::new()))?;
     Ok((raft, effects))
 }

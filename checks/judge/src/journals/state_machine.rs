@@ -9,7 +9,6 @@ use raftlab_core::{Entry, Membership, NodeId, Snapshot};
 use raftlab_model::Verdict;
 use raftlab_node::kv::Store;
 
-use super::applied_log::AppliedLog;
 use super::figures::Digest;
 
 /// A replayed state machine, which may lag behind that of its server.
@@ -48,13 +47,7 @@ impl StateMachine {
     /// # Errors
     ///
     /// Explains the difference.
-    pub fn check_snapshot(
-        &mut self,
-        id: NodeId,
-        snapshot: &Snapshot,
-        applied_log: &AppliedLog,
-        initial_membership: &Membership,
-    ) -> Verdict {
+    pub fn check_snapshot(&mut self, id: NodeId, snapshot: &Snapshot, in_force: &Membership) -> Verdict {
         while self.pending.front().is_some_and(|entry| entry.id.index <= snapshot.last.index) {
             // An entry out of order was already reported as misapplied.
             let next =
@@ -70,7 +63,6 @@ impl StateMachine {
         if self.store.snapshot() != *snapshot.state {
             return Err(format!("{id} has a snapshot {snapshot} that differs from its state machine"));
         }
-        let in_force = applied_log.membership_at(snapshot.last.index).unwrap_or(initial_membership);
         if *snapshot.membership == *in_force {
             return Ok(());
         }

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use raftlab_judge::history::{About, History, Writer};
-use raftlab_judge::linearizable::{Limits, Verdict, judge};
+use raftlab_judge::linearizable::{Limits, Linearizability, judge};
 
 use super::harness::{Reached, Source};
 
@@ -39,11 +39,11 @@ pub fn run(input: &[u8], reached: &mut Reached) {
             reached.note("histories");
             let again = History::read(&to_text(&about, &history)[..]);
             assert_eq!(again.expect("a written history can be read").1, history);
-            let limits = Limits { time_max: Duration::from_secs(60), states_max: 10_000 };
+            let limits = Limits { time_max: Some(Duration::from_secs(60)), states_max: 10_000 };
             reached.note(match judge(&history, limits) {
-                Verdict::Linearizable => "linearizable",
-                Verdict::NotLinearizable { .. } => "not linearizable",
-                Verdict::Undecided { .. } => "undecided",
+                Linearizability::Linearizable => "linearizable",
+                Linearizability::NotLinearizable { .. } => "not linearizable",
+                Linearizability::Undecided { .. } => "undecided",
             });
         }
         Err(error) => {

@@ -8,7 +8,7 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use raftlab_core::{Config, Durable, Features, Input, Message, NodeId, ReadId, Time, Timer, Voters};
-use raftlab_judge::journals::{Options, validate};
+use raftlab_judge::journals::{Journals, Options, judge};
 use raftlab_node::journal::{Journal, Reader};
 use raftlab_node::kv::{Command, Operation};
 use raftlab_node::replica::{DiskIo, Replica, StepOutput};
@@ -40,7 +40,7 @@ pub fn run(input: &[u8], reached: &mut Reached) {
     for name in files.keys() {
         read(&directory.0.join(name), reached);
     }
-    let report = validate(&directory.0, &Options::default());
+    let report = judge(&Journals::Directory(directory.0.clone()), &Options::default());
     reached.note(match report.verdict {
         Verdict::Verified => "verified runs",
         Verdict::Violated | Verdict::ViolatedAsExpected | Verdict::Unexpected => "violated runs",
@@ -140,7 +140,7 @@ fn recorded() -> &'static Files {
     RECORDED.get_or_init(|| {
         let directory = Directory::new();
         record(&directory.0);
-        let report = validate(&directory.0, &Options::default());
+        let report = judge(&Journals::Directory(directory.0.clone()), &Options::default());
         assert_eq!(report.verdict, Verdict::Verified, "the unchanged journals are valid: {report:?}");
         let files = fs::read_dir(&directory.0).expect("it was made");
         let read = |file: std::io::Result<fs::DirEntry>| {

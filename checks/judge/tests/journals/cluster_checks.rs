@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use raftlab_core::{
     Config, Durable, Entry, Index, LogId, Membership, NodeId, Payload, Raft, Snapshot, Term, Voters,
 };
-use raftlab_judge::journals::Options;
 use raftlab_judge::journals::run::Run;
+use raftlab_judge::journals::{Journals, Options};
 use raftlab_node::journal::{CoreConfig, CoreStart, Outcome, Record};
 use raftlab_node::kv::Store;
 
@@ -21,8 +21,8 @@ fn run() -> Run {
     let start =
         CoreStart { real_time: 0, config: CoreConfig::of(&config), durable: Durable::default(), outcome };
     let journals = BTreeMap::from([(N1, vec![vec![Record::CoreStart(start.into())]])]);
-    let mut run = Run::from_records(journals, &Options::default()).unwrap();
-    assert!(run.replay().is_err(), "the others have no journals");
+    let mut run = Run::new(&Options::default());
+    assert!(run.replay(&Journals::Records(journals)).is_err(), "the others have no journals");
     run
 }
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use raftlab_core::{Config, Durable, Message, NodeId, Rule, Span, Time, Voters};
-use raftlab_judge::journals::{IncarnationId, Options, Report, validate};
+use raftlab_judge::journals::{IncarnationId, Options, Report};
 use raftlab_node::journal::Journal;
 use raftlab_node::kv::Store;
 use raftlab_node::node::{Event, Node, Output, Request, RequestId, Settings};
@@ -16,7 +16,7 @@ use raftlab_node::replica::DiskIo;
 use raftlab_node::timers::Timing;
 use raftlab_node::wal::Identity;
 
-use super::world::MS;
+use super::world::{MS, validate};
 
 struct Process {
     node: Node,

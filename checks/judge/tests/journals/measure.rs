@@ -3,9 +3,7 @@
 
 use std::time::Instant;
 
-use raftlab_judge::journals::validate;
-
-use super::world::{World, put, scratch};
+use super::world::{VERIFIED, World, grade, put, scratch, validate};
 
 /// Records over a million steps, with logs of about ten thousand entries and occasional crashes.
 #[test]
@@ -31,10 +29,11 @@ fn time_for_a_million_steps() {
     let bytes: u64 =
         std::fs::read_dir(&dir).unwrap().map(|file| file.unwrap().metadata().unwrap().len()).sum();
     println!("recorded {} MB in {:.1} s", bytes / 1_000_000, start.elapsed().as_secs_f64());
+    let start = Instant::now();
     let report = validate(&dir, &world.options());
-    println!("{:?} in {:.1} s, exit {}", report.totals, report.seconds, report.exit);
-    for property in report.properties.iter().filter(|property| property.judged > 0) {
-        println!("{:<28} {}", property.name, property.judged);
+    println!("{:?} in {:.1} s", report.totals, start.elapsed().as_secs_f64());
+    for property in report.properties.iter().filter(|property| property.times > 0) {
+        println!("{:<28} {}", property.property.name, property.times);
     }
-    assert_eq!(report.exit, 0, "{:#?}", report.findings);
+    assert_eq!(grade(&report), VERIFIED, "{:#?}", report.findings);
 }

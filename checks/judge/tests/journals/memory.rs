@@ -5,14 +5,17 @@ use std::path::Path;
 use std::sync::Arc;
 
 use raftlab_core::{Config, Durable, Input, NodeId, Rule, Time, Timer, Voters};
-use raftlab_judge::journals::{Options, Recorder, Report, replay};
+use raftlab_judge::journals::{self, Options, Recorder, Report, judge};
 use raftlab_node::journal::{Reader, Record, named};
-use raftlab_node::replica::Observer;
 
 use super::manual_cluster::ManualCluster;
-use super::world::{findings, put, scratch};
+use super::world::{DIVERGED, REFUSED, VACUOUS, VERIFIED, VIOLATED, findings, grade, put, scratch, validate};
 
 type Journals = BTreeMap<NodeId, Vec<Vec<Record>>>;
+
+fn replay(records: Journals, options: &Options) -> Report {
+    judge(&journals::Journals::Records(records), options)
+}
 
 /// Returns the records of all journals in a directory.
 fn read(dir: &Path) -> Journals {
@@ -41,9 +44,8 @@ fn without_outcomes(mut journals: Journals) -> Journals {
     journals
 }
 
-/// Returns a report without its duration, and without what only journals in a directory have.
-fn comparable(Report { verdict, exit, totals, findings, properties, .. }: &Report) -> String {
-    format!("{verdict} {exit} {totals:?} {findings:?} {properties:?}")
+fn comparable(report: &Report) -> String {
+    format!("{report:?}")
 }
 
 /// Elects n1, commits an entry, restarts n1 and elects it again. n3 also votes for n2 if its rule is disabled.
@@ -76,7 +78,27 @@ fn journals_in_memory_give_the_same_report_as_files() {
         let options = Options { without: rule, ..Options::default() };
         assert_eq!(comparable(&replay(journals.clone(), &options)), comparable(&files), "{name}");
         assert_eq!(comparable(&replay(without_outcomes(journals), &options)), comparable(&files), "{name}");
-        assert_eq!(files.exit, if rule.is_some() { 12 } else { 0 }, "{}", findings(&files));
+        assert_eq!(grade(&files), if rule.is_some() { VIOLATED } else { VERIFIED }, "{}", findings(&files));
+    }
+}
+
+#[test]
+fn saved_journals_have_the_outcomes_that_the_servers_recorded() {
+    for (name, rule) in [("saved-whole", None), ("saved-broken", Some(Rule::OneVotePerTerm))] {
+        let mut cluster = run(name, rule);
+        cluster.stop();
+        let (recorded, dir) = (read(&cluster.dir), scratch(&format!("{name}-again")));
+        journals::Journals::Records(without_outcomes(recorded.clone())).save(&dir, 7, rule).unwrap();
+        let steps = |mut journals: Journals| {
+            journals
+                .values_mut()
+                .flatten()
+                .for_each(|all| all.retain(|record| !matches!(record, Record::End { .. })));
+            journals
+        };
+        assert_eq!(steps(read(&dir)), steps(recorded), "{name}");
+        let saved = validate(&dir, &Options { without: rule, ..Options::default() });
+        assert_eq!(comparable(&saved), comparable(&cluster.validate(rule)), "{name}");
     }
 }
 
@@ -87,15 +109,15 @@ fn outcomes_reveal_a_different_core_one_step_earlier_than_its_disk() {
     let journals = read(&cluster.dir);
     let report = replay(journals.clone(), &Options::default());
     assert_eq!(
-        (report.exit, findings(&report).contains("DIVERGED: n3, incarnation 1, step 3")),
-        (24, true),
+        (grade(&report), findings(&report).contains("DIVERGED: n3, incarnation 1, step 3")),
+        (DIVERGED, true),
         "{}",
         findings(&report)
     );
     let report = replay(without_outcomes(journals), &Options::default());
     assert_eq!(
-        (report.exit, findings(&report).contains("DIVERGED: n3, incarnation 1, step 4")),
-        (24, true),
+        (grade(&report), findings(&report).contains("DIVERGED: n3, incarnation 1, step 4")),
+        (DIVERGED, true),
         "{}",
         findings(&report)
     );
@@ -108,35 +130,37 @@ fn an_incomplete_journal_in_memory_is_refused() {
     let mut journals = read(&cluster.dir);
     journals.get_mut(&NodeId(1)).unwrap()[1].remove(0);
     let report = replay(journals.clone(), &Options::default());
-    assert_eq!(report.exit, 65);
+    assert_eq!(grade(&report), REFUSED);
     assert!(findings(&report).contains("n1-2.journal does not begin with a startup record"));
     journals.remove(&NodeId(1));
-    assert_eq!(replay(journals, &Options::default()).exit, 65);
+    assert_eq!(grade(&replay(journals, &Options::default())), REFUSED);
     assert_eq!(
-        replay(Journals::new(), &Options::default()).exit,
-        15,
+        grade(&replay(Journals::new(), &Options::default())),
+        VACUOUS,
         "without journals, the result is vacuous"
     );
 }
 
 #[test]
 fn a_recorder_keeps_the_input_on_which_the_core_panicked() {
-    let recorder = Recorder::new(Arc::default());
+    let recorder = Recorder::default();
+    let mut observer = recorder.start(NodeId(1), &Arc::default());
     let config = Config::new(NodeId(1), Voters::new([NodeId(1)]), 1).unwrap();
     let (mut raft, effects) = {
-        recorder.clone().before_recovery(&config, &Durable::default());
+        observer.before_recovery(&config, &Durable::default());
         raftlab_core::Raft::recover(config, Durable::default())
     };
-    recorder.clone().after_step(&raft, &effects);
+    observer.after_step(&raft, &effects);
     let mut step = |input: Input| {
-        recorder.clone().before_step(Time(0), &input);
+        observer.before_step(Time(0), &input);
         let effects = raft.step(Time(0), input);
-        recorder.clone().after_step(&raft, &effects);
+        observer.after_step(&raft, &effects);
         effects
     };
     drop(step(Input::Timeout(Timer::Election)));
-    recorder.clone().before_step(Time(0), &Input::Timeout(Timer::Retry));
-    let kept = recorder.take();
+    observer.before_step(Time(0), &Input::Timeout(Timer::Retry));
+    let journals::Journals::Records(kept) = recorder.take() else { panic!("the records are in memory") };
+    let kept = &kept[&NodeId(1)][0];
     let kinds = kept.iter().map(|record| match record {
         Record::CoreStart(start) => start.outcome.is_none().into(),
         Record::Step(_, outcome) => 10 + u8::from(outcome.is_none()),
@@ -144,5 +168,5 @@ fn a_recorder_keeps_the_input_on_which_the_core_panicked() {
         _ => 99,
     });
     assert_eq!(kinds.collect::<Vec<u8>>(), [1, 11, 2]);
-    assert_eq!(recorder.take(), []);
+    assert_eq!(recorder.take(), journals::Journals::Records(Journals::new()));
 }

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use raftlab_core::NodeId;
-use raftlab_judge::journals::validate;
+use raftlab_judge::journals::When;
 use raftlab_node::node::Event;
 use raftlab_node::replica::DiskIo;
 
 use super::manual_cluster::ManualCluster;
-use super::world::{put, run_with_faults, scratch};
+use super::world::{VERIFIED, grade, put, run_with_faults, scratch, validate};
 use crate::share::{Share, long_test};
 
 /// The servers crash, lose messages, take snapshots and change their configuration. Other tests show that each property
@@ -20,10 +20,10 @@ fn correct_servers_pass_and_every_property_is_checked(share: Share) {
             run_with_faults(&dir, seed, if seed % 4 == 0 { DiskIo::Inline } else { DiskIo::Parallel });
         world.stop();
         let report = validate(&dir, &world.options());
-        assert_eq!((report.exit, report.findings.len()), (0, 0), "seed {seed}: {:#?}", report.findings);
+        assert_eq!(grade(&report), VERIFIED, "seed {seed}: {:#?}", report.findings);
         for property in &report.properties {
-            let is_judged = property.holds == Some(true) || property.not_judged.is_some();
-            assert!(is_judged, "seed {seed}: {} was never checked", property.name);
+            let is_judged = property.holds() == Some(true) || matches!(property.when, When::Never(_));
+            assert!(is_judged, "seed {seed}: {} was never checked", property.property.name);
         }
         let totals = report.totals;
         assert!(
@@ -42,8 +42,8 @@ fn the_same_run_always_has_the_same_report() {
     world.stop();
     let summary = || {
         let report = validate(&dir, &world.options());
-        let judged: BTreeMap<_, _> = report.properties.iter().map(|p| (p.name, p.judged)).collect();
-        (report.exit, report.totals, judged)
+        let judged: BTreeMap<_, _> = report.properties.iter().map(|p| (p.property.name, p.times)).collect();
+        (grade(&report), report.totals, judged)
     };
     assert_eq!(summary(), summary());
 }
@@ -68,5 +68,5 @@ fn a_disk_may_contain_an_unconfirmed_write() {
     cluster.request(1, put("a", 1));
     cluster.deliver_all(1, 2);
     let report = cluster.end();
-    assert_eq!((report.exit, report.findings.len()), (0, 0), "{:#?}", report.findings);
+    assert_eq!(grade(&report), VERIFIED, "{:#?}", report.findings);
 }

@@ -4,20 +4,22 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use raftlab_core::{Body, Durable, Input, Lease, Message, NodeId, Part, ReadMode, Span, Term};
-use raftlab_judge::journals::{Options, Report, validate};
+use raftlab_judge::journals::{Options, Report};
 use raftlab_node::journal::{CoreConfig, Outcome};
 use raftlab_node::node::Event;
 
 use super::forge::Forged;
 use super::manual_cluster::{ManualCluster, single_server, three_servers};
-use super::world::{assert_finding, findings, put, scratch};
+use super::world::{
+    DIVERGED, REFUSED, VACUOUS, VERIFIED, VIOLATED, assert_finding, findings, grade, put, scratch, validate,
+};
 
 /// Records the journal of a single server. Returns it with its path and bytes.
 fn small(name: &str) -> (ManualCluster, PathBuf, Vec<u8>) {
     let dir = scratch(name);
     let mut cluster = single_server(&dir);
     let report = cluster.end();
-    assert_eq!(report.exit, 0, "{}", findings(&report));
+    assert_eq!(grade(&report), VERIFIED, "{}", findings(&report));
     let path = dir.join("n1-1.journal");
     let bytes = fs::read(&path).unwrap();
     (cluster, path, bytes)
@@ -33,7 +35,7 @@ fn a_truncated_journal_is_refused() {
     for len in 0..bytes.len() {
         fs::write(&path, &bytes[..len]).unwrap();
         let report = cluster.validate(None);
-        assert_eq!(report.exit, 65, "cut to {len} bytes: {}", findings(&report));
+        assert_eq!(grade(&report), REFUSED, "cut to {len} bytes: {}", findings(&report));
         let words = if len == 0 {
             "is empty"
         } else if len < 72 {
@@ -41,7 +43,7 @@ fn a_truncated_journal_is_refused() {
         } else {
             ""
         };
-        assert_finding(&report, 65, words);
+        assert_finding(&report, REFUSED, words);
     }
 }
 
@@ -54,13 +56,13 @@ fn the_journal_of_a_killed_process_may_be_truncated() {
     for len in 72..bytes.len() {
         fs::write(&path, &bytes[..len]).unwrap();
         let report = killed(&cluster.dir);
-        assert!([0, 15].contains(&report.exit), "cut to {len} bytes: {}", findings(&report));
+        assert!([VERIFIED, VACUOUS].contains(&grade(&report)), "cut to {len} bytes: {}", findings(&report));
         assert!(report.totals.steps >= last && report.totals.steps <= original);
         last = report.totals.steps;
     }
     assert_eq!(last, original);
     fs::write(&path, b"").unwrap();
-    assert_finding(&killed(&cluster.dir), 65, "is empty");
+    assert_finding(&killed(&cluster.dir), REFUSED, "is empty");
 }
 
 #[test]
@@ -74,7 +76,7 @@ fn every_flipped_bit_is_found() {
             let is_named = ["damaged", "use the version that recorded it"]
                 .iter()
                 .any(|text| findings(&report).contains(text));
-            assert!(report.exit == 65 && is_named, "bit {bit}: {}", findings(&report));
+            assert!(grade(&report) == REFUSED && is_named, "bit {bit}: {}", findings(&report));
         }
     }
 }
@@ -88,10 +90,14 @@ fn a_removed_or_duplicated_record_is_found() {
         let (record, is_last) = (&bytes[at..at + len], number + 1 == lens.len());
         let without = [&bytes[..at], &bytes[at + len..]].concat();
         fs::write(&path, without).unwrap();
-        assert_finding(&cluster.validate(None), 65, if is_last { "has no end record" } else { "is damaged" });
+        assert_finding(
+            &cluster.validate(None),
+            REFUSED,
+            if is_last { "has no end record" } else { "is damaged" },
+        );
         let doubled = [&bytes[..at + len], record, &bytes[at + len..]].concat();
         fs::write(&path, doubled).unwrap();
-        assert_finding(&cluster.validate(None), 65, "does not match its checksum, its position");
+        assert_finding(&cluster.validate(None), REFUSED, "does not match its checksum, its position");
         at += len;
     }
 }
@@ -110,21 +116,26 @@ fn a_removed_step_is_found_despite_valid_checksums() {
         forged.payloads.remove(*record);
         let steps = forged.steps().len() as u64;
         forged.write(&path);
-        assert!([24, 65].contains(&cluster.validate(None).exit), "without {:?}", step.input);
+        assert!([DIVERGED, REFUSED].contains(&grade(&cluster.validate(None))), "without {:?}", step.input);
         *forged.payloads.last_mut().unwrap() = postcard::to_extend(&steps, vec![4]).unwrap();
         forged.write(&path);
         let report = cluster.validate(None);
-        assert!([24, 65].contains(&report.exit), "without {:?}: {}", step.input, findings(&report));
+        assert!(
+            [DIVERGED, REFUSED].contains(&grade(&report)),
+            "without {:?}: {}",
+            step.input,
+            findings(&report)
+        );
         original.write(&path);
     }
-    assert_eq!(cluster.validate(None).exit, 0, "the original journal is valid again");
+    assert_eq!(grade(&cluster.validate(None)), VERIFIED, "the original journal is valid again");
 }
 
 #[test]
 fn a_changed_outcome_is_reported_with_its_step_and_part() {
     let dir = scratch("digest");
     let mut cluster = three_servers(&dir);
-    assert_eq!(cluster.end().exit, 0);
+    assert_eq!(grade(&cluster.end()), VERIFIED);
     let path = dir.join("n2-1.journal");
     let original = Forged::read(&path);
     let (record, step) = original.steps().swap_remove(1);
@@ -134,14 +145,14 @@ fn a_changed_outcome_is_reported_with_its_step_and_part() {
         forged.edit_step(record, |_, outcome| outcome.parts[part as usize] ^= 1);
         forged.write(&path);
         let report = cluster.validate(None);
-        assert_finding(&report, 24, &format!("the {} differ: the core produced", part.name()));
-        assert_finding(&report, 24, &at);
+        assert_finding(&report, DIVERGED, &format!("the {} differ: the core produced", part.name()));
+        assert_finding(&report, DIVERGED, &at);
         original.write(&path);
     }
     let mut forged = Forged::read(&path);
     forged.edit_step(record, |_, outcome| outcome.term = Term(9));
     forged.write(&path);
-    assert_finding(&cluster.validate(None), 24, "the process had term 9, commitIndex 0");
+    assert_finding(&cluster.validate(None), DIVERGED, "the process had term 9, commitIndex 0");
 }
 
 /// A follower's core does nothing when its disk is done, so the outcomes do not show this.
@@ -149,7 +160,7 @@ fn a_changed_outcome_is_reported_with_its_step_and_part() {
 fn a_write_that_never_started_cannot_finish() {
     let dir = scratch("persisted");
     let mut cluster = three_servers(&dir);
-    assert_eq!(cluster.end().exit, 0);
+    assert_eq!(grade(&cluster.end()), VERIFIED);
     let path = dir.join("n3-1.journal");
     let mut forged = Forged::read(&path);
     let is_disk = |input: &Input| matches!(input, Input::Persisted(_));
@@ -157,18 +168,22 @@ fn a_write_that_never_started_cannot_finish() {
     let [(first, _), .., (_, other)] = disk.as_slice() else { panic!("{disk:?}") };
     forged.edit_step(*first, |step, _| step.input = other.input.clone());
     forged.write(&path);
-    assert_finding(&cluster.validate(None), 24, "the disk finished another write than the one in progress");
+    assert_finding(
+        &cluster.validate(None),
+        DIVERGED,
+        "the disk finished another write than the one in progress",
+    );
     let mut forged = Forged::read(&path);
     forged.payloads.retain(|payload| payload[0] != 3);
     forged.write(&path);
-    assert_finding(&cluster.validate(None), 24, "the disk finished a write that never started");
+    assert_finding(&cluster.validate(None), DIVERGED, "the disk finished a write that never started");
 }
 
 #[test]
 fn a_changed_message_was_never_sent() {
     let dir = scratch("input");
     let mut cluster = three_servers(&dir);
-    assert_eq!(cluster.end().exit, 0);
+    assert_eq!(grade(&cluster.end()), VERIFIED);
     let path = dir.join("n3-1.journal");
     let mut forged = Forged::read(&path);
     let (record, _) = forged.steps().swap_remove(0);
@@ -179,7 +194,7 @@ fn a_changed_message_was_never_sent() {
     forged.write(&path);
     assert_finding(
         &cluster.validate(None),
-        65,
+        REFUSED,
         "n3, incarnation 1, step 1: received @7 RequestVote last=0@0 from n1, but the journals of n1 do not contain it",
     );
 }
@@ -196,7 +211,7 @@ fn a_forged_vote_is_found() {
     let report = cluster.end();
     assert_finding(
         &report,
-        65,
+        REFUSED,
         "n1, incarnation 1, step 3: received @1 VoteReply granted from n3, but the journals of n3 do not contain it",
     );
 }
@@ -207,7 +222,7 @@ fn swapped_files_are_found() {
     let mut cluster = three_servers(&dir);
     cluster.kill(3);
     cluster.start(3);
-    assert_eq!(cluster.end().exit, 0);
+    assert_eq!(grade(&cluster.end()), VERIFIED);
     let exchange = |a: &str, b: &str| {
         let [a, b, aside] = [a, b, "aside"].map(|name| dir.join(name));
         fs::rename(&a, &aside).unwrap();
@@ -216,14 +231,14 @@ fn swapped_files_are_found() {
     };
     for (a, b) in [("n1-1.journal", "n2-1.journal"), ("n3-1.journal", "n3-2.journal")] {
         exchange(a, b);
-        assert_finding(&cluster.validate(None), 65, "give the file its original name");
+        assert_finding(&cluster.validate(None), REFUSED, "give the file its original name");
         exchange(a, b);
     }
     let (first, second) = (dir.join("n3-1.journal"), dir.join("n3-2.journal"));
     let mut forged = Forged::read(&second);
     forged.head[40] = 1;
     forged.write(&first);
-    assert_finding(&cluster.validate(None), 65, "the journals of n3 do not contain it");
+    assert_finding(&cluster.validate(None), REFUSED, "the journals of n3 do not contain it");
 }
 
 #[test]
@@ -238,7 +253,11 @@ fn a_missing_first_incarnation_is_found() {
     forged.head[40] = 1;
     forged.write(&dir.join("n1-1.journal"));
     fs::remove_file(dir.join("n1-2.journal")).unwrap();
-    assert_finding(&cluster.validate(None), 65, "the disk was not empty: record from the first start on");
+    assert_finding(
+        &cluster.validate(None),
+        REFUSED,
+        "the disk was not empty: record from the first start on",
+    );
 }
 
 /// The first record of a journal, without the outcome.
@@ -255,7 +274,7 @@ fn with_start(name: &str, edit: impl FnOnce(&mut CoreConfig, &mut Durable)) -> R
     let mut cluster = three_servers(&dir);
     cluster.kill(3);
     cluster.start(3);
-    assert_eq!(cluster.end().exit, 0);
+    assert_eq!(grade(&cluster.end()), VERIFIED);
     let path = dir.join("n3-2.journal");
     let mut forged = Forged::read(&path);
     let ((real_time, mut config, mut disk), rest) =
@@ -272,9 +291,9 @@ fn with_start(name: &str, edit: impl FnOnce(&mut CoreConfig, &mut Durable)) -> R
 #[test]
 fn a_forgotten_vote_is_found() {
     let report = with_disk("forgotten-vote", |disk| disk.voted_for = None);
-    assert_finding(&report, 12, "n3, incarnation 2, step 0: on start: the disk holds term 1, no vote");
-    assert_finding(&report, 12, "in the previous incarnation it had confirmed term 1, vote n1");
-    assert_finding(&report, 12, "VIOLATED one vote per term: n3, incarnation 2");
+    assert_finding(&report, VIOLATED, "n3, incarnation 2, step 0: on start: the disk holds term 1, no vote");
+    assert_finding(&report, VIOLATED, "in the previous incarnation it had confirmed term 1, vote n1");
+    assert_finding(&report, VIOLATED, "VIOLATED one vote per term: n3, incarnation 2");
 }
 
 #[test]
@@ -284,7 +303,7 @@ fn a_promise_that_was_never_written_is_found() {
         config.features.reads = ReadMode::Lease(lease);
         disk.promise = lease.promise;
     });
-    assert_finding(&report, 24, "in the previous incarnation it had confirmed");
+    assert_finding(&report, DIVERGED, "in the previous incarnation it had confirmed");
 }
 
 #[test]
@@ -292,7 +311,7 @@ fn a_forgotten_term_is_found() {
     let report = with_disk("forgotten-term", |disk| (disk.term, disk.voted_for) = (Term(0), None));
     assert_finding(
         &report,
-        12,
+        VIOLATED,
         "VIOLATED term monotone: n3, incarnation 2, step 0: on start: n3's term decreased from 1 to 0",
     );
 }
@@ -300,8 +319,8 @@ fn a_forgotten_term_is_found() {
 #[test]
 fn forgotten_entries_are_found() {
     let report = with_disk("forgotten-entries", |disk| disk.log = raftlab_core::Log::default());
-    assert_finding(&report, 12, "DIVERGED: n3, incarnation 2, step 0: on start: the disk holds");
-    assert_finding(&report, 12, "n1 has matchIndex 2 for n3");
+    assert_finding(&report, VIOLATED, "DIVERGED: n3, incarnation 2, step 0: on start: the disk holds");
+    assert_finding(&report, VIOLATED, "n1 has matchIndex 2 for n3");
 }
 
 #[test]
@@ -317,7 +336,7 @@ fn losing_committed_entries_on_a_majority_is_found() {
     }
     assert_finding(
         &cluster.end(),
-        12,
+        VIOLATED,
         "VIOLATED committed on a quorum: n3, incarnation 2, step 0: on start: n1 considers 1@1 committed",
     );
 }
@@ -326,27 +345,27 @@ fn losing_committed_entries_on_a_majority_is_found() {
 fn a_decreasing_time_is_found() {
     let dir = scratch("time");
     let mut cluster = three_servers(&dir);
-    assert_eq!(cluster.end().exit, 0);
+    assert_eq!(grade(&cluster.end()), VERIFIED);
     let path = dir.join("n2-1.journal");
     let mut forged = Forged::read(&path);
     let (record, _) = forged.steps().swap_remove(4);
     forged.edit_step(record, |step, _| step.real_time = 0);
     forged.write(&path);
-    assert_finding(&cluster.validate(None), 65, "n2-1.journal, step 5: the time decreases");
+    assert_finding(&cluster.validate(None), REFUSED, "n2-1.journal, step 5: the time decreases");
 }
 
 #[test]
 fn the_error_names_what_is_missing() {
     let dir = scratch("missing");
-    assert_finding(&validate(&dir, &Options::default()), 65, "contains no journals");
-    assert_finding(&validate(&dir.join("nowhere"), &Options::default()), 65, "nowhere: ");
+    assert_finding(&validate(&dir, &Options::default()), REFUSED, "contains no journals");
+    assert_finding(&validate(&dir.join("nowhere"), &Options::default()), REFUSED, "nowhere: ");
     let mut cluster = three_servers(&dir);
     cluster.kill(3);
     cluster.start(3);
-    assert_eq!(cluster.end().exit, 0);
+    assert_eq!(grade(&cluster.end()), VERIFIED);
     assert_finding(
         &validate(&dir, &Options::default()),
-        65,
+        REFUSED,
         "n3-1.journal has no end record, and its process is not listed as killed",
     );
     let without = |name: &str| {
@@ -357,21 +376,21 @@ fn the_error_names_what_is_missing() {
     };
     assert_finding(
         &without("n3-1.journal"),
-        65,
+        REFUSED,
         "n3-1.journal is missing: this incarnation is listed as killed",
     );
     assert_finding(
         &without("n1-1.journal"),
-        65,
+        REFUSED,
         "n1-1.journal is missing: another server received messages from it",
     );
     cluster.killed.insert((NodeId(2), 5));
-    assert_finding(&cluster.validate(None), 65, "n2-5.journal is missing");
+    assert_finding(&cluster.validate(None), REFUSED, "n2-5.journal is missing");
     cluster.killed.remove(&(NodeId(2), 5));
     fs::write(dir.join("n03-1.journal"), "").unwrap();
-    assert_finding(&cluster.validate(None), 65, "n03-1.journal is not a valid name for a journal");
+    assert_finding(&cluster.validate(None), REFUSED, "n03-1.journal is not a valid name for a journal");
     fs::remove_file(dir.join("n03-1.journal")).unwrap();
-    assert_eq!(cluster.validate(None).exit, 0);
+    assert_eq!(grade(&cluster.validate(None)), VERIFIED);
 }
 
 #[test]
@@ -381,16 +400,20 @@ fn every_initial_voter_needs_a_journal() {
     cluster.election_timeout(1);
     cluster.deliver_all(1, 2);
     assert!(cluster.is_leader(1));
-    assert_eq!(cluster.end().exit, 0);
+    assert_eq!(grade(&cluster.end()), VERIFIED);
     fs::remove_file(dir.join("n3-1.journal")).unwrap();
-    assert_finding(&cluster.validate(None), 65, "n3-1.journal is missing: this server is an initial voter");
+    assert_finding(
+        &cluster.validate(None),
+        REFUSED,
+        "n3-1.journal is missing: this server is an initial voter",
+    );
 }
 
 #[test]
 fn journals_of_different_clusters_are_refused() {
     let dir = scratch("clusters");
     let mut cluster = three_servers(&dir);
-    assert_eq!(cluster.end().exit, 0);
+    assert_eq!(grade(&cluster.end()), VERIFIED);
     let path = dir.join("n2-1.journal");
     let original = Forged::read(&path);
     let mut forged = Forged::read(&path);
@@ -398,7 +421,7 @@ fn journals_of_different_clusters_are_refused() {
     forged.write(&path);
     assert_finding(
         &cluster.validate(None),
-        65,
+        REFUSED,
         "n2-1.journal belongs to cluster 00000000000000000000000000000008",
     );
     original.write(&path);
@@ -406,7 +429,7 @@ fn journals_of_different_clusters_are_refused() {
     let mut two = ManualCluster::new(&other, 2, None);
     two.stop();
     fs::copy(other.join("n2-1.journal"), &path).unwrap();
-    assert_finding(&cluster.validate(None), 65, "n2-1.journal has other initial voters");
+    assert_finding(&cluster.validate(None), REFUSED, "n2-1.journal has other initial voters");
 }
 
 #[test]
@@ -414,7 +437,7 @@ fn a_run_without_a_leader_is_vacuous() {
     let dir = scratch("vacuous");
     let mut cluster = ManualCluster::new(&dir, 3, None);
     cluster.election_timeout(1);
-    assert_eq!(cluster.end().exit, 15);
+    assert_eq!(grade(&cluster.end()), VACUOUS);
 }
 
 #[test]
@@ -426,11 +449,11 @@ fn a_snapshot_that_differs_from_the_state_machine_is_found() {
     *changed.last_mut().unwrap() ^= 1;
     cluster.event(1, Event::Snapshot { through, state: changed.into() });
     let report = cluster.end();
-    assert_finding(&report, 12, "VIOLATED snapshots match the state machine: n1, incarnation 1");
+    assert_finding(&report, VIOLATED, "VIOLATED snapshots match the state machine: n1, incarnation 1");
     let dir = scratch("snapshot-true");
     let mut cluster = three_servers(&dir);
     cluster.event(1, cluster.snapshot(1));
     cluster.request(1, put("b", 2));
     let report = cluster.end();
-    assert_eq!((report.exit, report.totals.snapshots), (0, 1), "{}", findings(&report));
+    assert_eq!((grade(&report), report.totals.snapshots), (VERIFIED, 1), "{}", findings(&report));
 }

@@ -9,13 +9,13 @@ use raftlab_checker::gallery;
 use raftlab_checker::story::{self, Story};
 use raftlab_checker::trace::Trace;
 use raftlab_core::{Command, Durable, Input, NodeId, ReadId, Rule, Time, Timer};
-use raftlab_judge::journals::{IncarnationId, Options, When, validate, when};
+use raftlab_judge::journals::{IncarnationId, Options, When, when};
 use raftlab_model::{Bounds, Event, Fault, Server, Tick, Weakening};
 use raftlab_node::journal::Journal;
 use raftlab_node::replica::{Batch, DiskIo, Replica};
 use raftlab_node::wal::Identity;
 
-use super::world::{findings, scratch};
+use super::world::{DIVERGED, VACUOUS, VERIFIED, VIOLATED, findings, grade, scratch, validate};
 
 /// The servers of a trace, which record journals.
 struct RecordedReplay {
@@ -160,12 +160,12 @@ fn violations_found_by_the_checker_are_found_in_journals() {
         let off = validate(&dir, &Options { without: Some(rule), ..options });
         let found: Vec<_> = off.findings.iter().filter_map(|finding| finding.property).collect();
         assert!(found.contains(&property.name), "{name}: {} is not among {}", property.name, findings(&off));
-        assert_eq!(off.exit, 12, "{name}");
-        match on.exit {
-            24 => {}
+        assert_eq!(grade(&off), VIOLATED, "{name}");
+        match grade(&on) {
+            DIVERGED => {}
             // The model's snapshots do not match the state machine of real processes.
-            12 if setup.bounds.max_compactions > 0 => {}
-            0 | 15 => silent.push(*name),
+            VIOLATED if setup.bounds.max_compactions > 0 => {}
+            VERIFIED | VACUOUS => silent.push(*name),
             _ => panic!("{name}: {}", findings(&on)),
         }
         *counts.entry(property.name).or_insert(0) += 1;

@@ -2,11 +2,13 @@
 //! rule disabled shows which property is violated.
 
 use raftlab_core::{Body, Message, NodeId, Rule};
-use raftlab_judge::journals::{Options, validate};
+use raftlab_judge::journals::Options;
 use raftlab_node::node::Event;
 
 use super::manual_cluster::ManualCluster;
-use super::world::{World, assert_finding, findings, put, scratch};
+use super::world::{
+    DIVERGED, VERIFIED, VIOLATED, World, assert_finding, findings, grade, put, scratch, validate,
+};
 
 /// n1 and n2 are candidates in term 1, and n3 has voted for n1. n2's vote request to n3 is still in flight.
 fn two_candidates(name: &str, without: Option<Rule>) -> ManualCluster {
@@ -29,12 +31,12 @@ fn a_lost_vote_elects_two_leaders() {
     cluster.deliver(3, 2);
     assert!(cluster.is_leader(2));
     let report = cluster.end();
-    assert_finding(&report, 12, "VIOLATED Election Safety: n2, incarnation 1");
-    assert_finding(&report, 12, "n2 and n1 both led term 1");
-    assert_finding(&report, 12, "VIOLATED one vote per term: n3, incarnation 2");
+    assert_finding(&report, VIOLATED, "VIOLATED Election Safety: n2, incarnation 1");
+    assert_finding(&report, VIOLATED, "n2 and n1 both led term 1");
+    assert_finding(&report, VIOLATED, "VIOLATED one vote per term: n3, incarnation 2");
     assert_finding(
         &report,
-        12,
+        VIOLATED,
         "DIVERGED: n3, incarnation 2, step 0: on start: the disk holds term 1, no vote",
     );
 }
@@ -49,13 +51,13 @@ fn a_second_vote_in_a_term_is_found() {
     let report = cluster.end();
     assert_finding(
         &report,
-        24,
+        DIVERGED,
         "DIVERGED: n3, incarnation 1, step 3: on Receive { from: n2, message: @1 RequestVote last=0@0 }",
     );
-    assert_finding(&report, 24, "the writes differ: the core produced []");
+    assert_finding(&report, DIVERGED, "the writes differ: the core produced []");
     let report = cluster.validate(Some(rule));
-    assert_finding(&report, 12, "VIOLATED Election Safety");
-    assert_finding(&report, 12, "VIOLATED one vote per term: n3, incarnation 1, step 3");
+    assert_finding(&report, VIOLATED, "VIOLATED Election Safety");
+    assert_finding(&report, VIOLATED, "VIOLATED one vote per term: n3, incarnation 1, step 3");
 }
 
 /// The first part of Figure 8: a leader commits an entry from an earlier term by counting replicas.
@@ -82,12 +84,12 @@ fn committing_an_entry_from_an_earlier_term_is_found() {
     let report = cluster.end();
     assert_finding(
         &report,
-        24,
+        DIVERGED,
         "the committed entries and reads differ: the core produced restored None committed []",
     );
     let report = cluster.validate(Some(rule));
-    assert_finding(&report, 12, "VIOLATED commit rule: n1, incarnation 2");
-    assert_finding(&report, 12, "n1@2 advanced commitIndex from 0 to 1: 2 of 3 voters match");
+    assert_finding(&report, VIOLATED, "VIOLATED commit rule: n1, incarnation 2");
+    assert_finding(&report, VIOLATED, "n1@2 advanced commitIndex from 0 to 1: 2 of 3 voters match");
 }
 
 #[test]
@@ -99,11 +101,11 @@ fn committing_without_a_majority_is_found() {
     cluster.messages.clear();
     cluster.request(1, put("a", 1));
     assert_eq!(cluster.commit(1), 2);
-    assert_eq!(cluster.end().exit, 24);
+    assert_eq!(grade(&cluster.end()), DIVERGED);
     let report = cluster.validate(Some(rule));
-    assert_finding(&report, 12, "VIOLATED committed on a quorum: n1");
-    assert_finding(&report, 12, "but only 1 of 3 disks have it");
-    assert_finding(&report, 12, "VIOLATED commit rule: n1");
+    assert_finding(&report, VIOLATED, "VIOLATED committed on a quorum: n1");
+    assert_finding(&report, VIOLATED, "but only 1 of 3 disks have it");
+    assert_finding(&report, VIOLATED, "VIOLATED commit rule: n1");
 }
 
 /// n2 has an entry that the others have replaced. The new leader's heartbeat makes n2 commit it.
@@ -127,10 +129,10 @@ fn applying_a_replaced_entry_is_found() {
     cluster.messages.retain(|(_, _, message)| is_heartbeat(message));
     cluster.deliver(3, 2);
     assert_eq!(cluster.commit(2), 2);
-    assert_eq!(cluster.end().exit, 24);
+    assert_eq!(grade(&cluster.end()), DIVERGED);
     let report = cluster.validate(Some(rule));
-    assert_finding(&report, 12, "VIOLATED State Machine Safety: n2, incarnation 1");
-    assert_finding(&report, 12, "at index 2");
+    assert_finding(&report, VIOLATED, "VIOLATED State Machine Safety: n2, incarnation 1");
+    assert_finding(&report, VIOLATED, "at index 2");
 }
 
 /// n2 appends an entry although its previous entry differs from the leader's, and acknowledges both.
@@ -155,12 +157,12 @@ fn a_wrong_acknowledgement_is_found() {
     }
     assert!(cluster.is_leader(4));
     cluster.deliver_all(4, 2);
-    assert_eq!(cluster.end().exit, 24);
+    assert_eq!(grade(&cluster.end()), DIVERGED);
     let report = cluster.validate(Some(rule));
     let expected =
         "on Receive { from: n2, message: @3 AppendReply accepted to 3 }: n4 has matchIndex 3 for n2";
-    assert_finding(&report, 12, expected);
-    assert_finding(&report, 12, "VIOLATED Log Matching");
+    assert_finding(&report, VIOLATED, expected);
+    assert_finding(&report, VIOLATED, "VIOLATED Log Matching");
 }
 
 #[test]
@@ -178,10 +180,10 @@ fn a_vote_for_an_outdated_log_loses_committed_entries() {
     cluster.deliver(3, 2);
     cluster.deliver(2, 3);
     assert!(cluster.is_leader(3));
-    assert_eq!(cluster.end().exit, 24);
+    assert_eq!(grade(&cluster.end()), DIVERGED);
     let report = cluster.validate(Some(rule));
-    assert_finding(&report, 12, "VIOLATED Leader Completeness: n3, incarnation 1");
-    assert_finding(&report, 12, "considered 1@1 committed in term 1");
+    assert_finding(&report, VIOLATED, "VIOLATED Leader Completeness: n3, incarnation 1");
+    assert_finding(&report, VIOLATED, "considered 1@1 committed in term 1");
 }
 
 #[test]
@@ -203,9 +205,9 @@ fn a_panic_is_a_violation_only_if_the_core_panics_too() {
     let (_, _, message) = late[0].clone();
     cluster.panic_on(2, Event::Receive { from: NodeId(1), message });
     let report = cluster.end();
-    assert_finding(&report, 24, "the process panicked, but the core does not");
+    assert_finding(&report, DIVERGED, "the process panicked, but the core does not");
     let report = cluster.validate(Some(rule));
-    assert_finding(&report, 12, "VIOLATED no panic: n2, incarnation 1");
+    assert_finding(&report, VIOLATED, "VIOLATED no panic: n2, incarnation 1");
 }
 
 #[test]
@@ -226,11 +228,17 @@ fn a_disabled_rule_is_found_on_an_unreliable_network() {
         let on = validate(&dir, &options);
         let options = Options { without: Some(rule), ..options };
         let off = validate(&dir, &options);
-        if on.exit == 24 {
-            assert_finding(&off, 12, "VIOLATED matchIndex monotone");
+        if grade(&on) == DIVERGED {
+            assert_finding(&off, VIOLATED, "VIOLATED matchIndex monotone");
             found += 1;
         } else {
-            assert_eq!((on.exit, off.exit), (0, 0), "{}{}", findings(&on), findings(&off));
+            assert_eq!(
+                (grade(&on), grade(&off)),
+                (VERIFIED, VERIFIED),
+                "{}{}",
+                findings(&on),
+                findings(&off)
+            );
         }
     }
     assert!(found >= 3, "only {found} of 6 runs had a late acknowledgement");

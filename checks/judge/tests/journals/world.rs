@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use raftlab_core::{Change, Config, Features, Message, NodeId, Rule, Span, Time, Voters};
-use raftlab_judge::journals::{IncarnationId, Options, Report};
+use raftlab_judge::journals::{FindingKind, IncarnationId, Journals, Options, Report, judge};
 use raftlab_node::disk::MemoryDisk;
 use raftlab_node::journal::Journal;
 use raftlab_node::kv::{Command, Operation, Store};
@@ -14,6 +14,7 @@ use raftlab_node::node::{Event, Node, Output, Reply, Request, RequestId, Setting
 use raftlab_node::replica::{Batch, DiskIo};
 use raftlab_node::timers::Timing;
 use raftlab_node::wal::{Identity, Wal};
+use raftlab_viewer::Verdict;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 
@@ -32,14 +33,28 @@ pub fn findings(report: &Report) -> String {
     report.findings.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n")
 }
 
-/// Checks the exit code, and that a finding contains this text.
-pub fn assert_finding(report: &Report, exit: u8, text: &str) {
-    let findings = findings(report);
-    assert!(
-        report.exit == exit && findings.contains(text),
-        "exit {}, expected {text}: {findings}",
-        report.exit
-    );
+/// The verdict of a report, and the kind of its worst finding.
+pub type Grade = (Verdict, Option<FindingKind>);
+
+pub const VERIFIED: Grade = (Verdict::Verified, None);
+pub const VACUOUS: Grade = (Verdict::Vacuous, None);
+pub const REFUSED: Grade = (Verdict::Error, Some(FindingKind::Refused));
+pub const DIVERGED: Grade = (Verdict::Violated, Some(FindingKind::Diverged));
+pub const VIOLATED: Grade = (Verdict::Violated, Some(FindingKind::Violated));
+
+pub fn grade(report: &Report) -> Grade {
+    (report.verdict, report.worst())
+}
+
+/// Judges the journals in a directory.
+pub fn validate(dir: &Path, options: &Options) -> Report {
+    judge(&Journals::Directory(dir.into()), options)
+}
+
+/// Checks the grade, and that a finding contains this text.
+pub fn assert_finding(report: &Report, expected: Grade, text: &str) {
+    let (found, findings) = (grade(report), findings(report));
+    assert!(found == expected && findings.contains(text), "{found:?}, expected {text}: {findings}");
 }
 
 pub fn put(key: &str, value: u64) -> Request {

@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 use raftlab_judge::history::{Action, History, LoggedWrite, Operation, Outcome};
-use raftlab_judge::linearizable::{Limits, Verdict, judge};
+use raftlab_judge::linearizable::{Limits, Linearizability, judge};
 
 use super::stories::op;
 
@@ -22,7 +22,7 @@ fn get(value: Option<&str>, at: u64) -> Operation {
 fn is_linearizable(operations: Vec<Operation>, log: &[LoggedWrite], are_unique: bool) -> bool {
     let mut history = History::new(operations).expect("a history");
     history.complete(log, |_| are_unique);
-    judge(&history, Limits::default()) == Verdict::Linearizable
+    judge(&history, Limits::default()) == Linearizability::Linearizable
 }
 
 #[test]

@@ -1,13 +1,13 @@
 //! Long histories with many clients: each gets a definite verdict, and a single wrong value is found.
 
 use raftlab_judge::history::{History, Operation, Outcome};
-use raftlab_judge::linearizable::{Limits, Verdict, judge};
+use raftlab_judge::linearizable::{Limits, Linearizability, judge};
 
 use super::brute;
 use super::generate::{Mix, Run};
 
 fn assert_linearizable(history: &History) {
-    assert_eq!(judge(history, Limits::default()), Verdict::Linearizable);
+    assert_eq!(judge(history, Limits::default()), Linearizability::Linearizable);
 }
 
 /// Swaps the responses of two reads of the same key that are far apart.
@@ -32,7 +32,7 @@ fn with_two_reads_swapped(history: &History) -> History {
 
 fn assert_wrong_read_is_found(history: &History) {
     let verdict = judge(&with_two_reads_swapped(history), Limits::default());
-    let Verdict::NotLinearizable { evidence, .. } = &verdict else { panic!("{verdict}") };
+    let Linearizability::NotLinearizable { evidence, .. } = &verdict else { panic!("{verdict}") };
     assert!(evidence.is_minimal && evidence.operations.len() <= 6, "{verdict}");
     assert!(!brute::has_order(&evidence.operations), "{verdict}");
 }

@@ -6,7 +6,7 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 use raftlab_judge::history::{Action, History, Operation, Outcome};
-use raftlab_judge::linearizable::{Limits, Verdict, judge};
+use raftlab_judge::linearizable::{Limits, Linearizability, judge};
 
 use super::brute;
 
@@ -116,12 +116,12 @@ fn compare(strategy: impl Strategy<Value = Vec<Operation>>, cases: u32) {
         let counter = if expected { &possible } else { &impossible };
         counter.set(counter.get() + 1);
         match judge(&history, Limits::default()) {
-            Verdict::Linearizable => prop_assert!(expected),
-            Verdict::NotLinearizable { evidence, .. } => {
+            Linearizability::Linearizable => prop_assert!(expected),
+            Linearizability::NotLinearizable { evidence, .. } => {
                 prop_assert!(!expected, "{}", evidence);
                 prop_assert!(!brute::has_order(&evidence.operations), "{}", evidence);
             }
-            verdict @ Verdict::Undecided { .. } => prop_assert!(false, "{}", verdict),
+            verdict @ Linearizability::Undecided { .. } => prop_assert!(false, "{}", verdict),
         }
         Ok(())
     });

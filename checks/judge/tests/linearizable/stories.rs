@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use raftlab_judge::history::{Action, History, Operation, Outcome};
-use raftlab_judge::linearizable::{Evidence, Limits, Verdict, judge};
+use raftlab_judge::linearizable::{Evidence, Limits, Linearizability, judge};
+use raftlab_viewer::Verdict;
 
 use super::brute;
 
@@ -47,19 +48,19 @@ fn failed(operation: Operation) -> Operation {
     Operation { outcome: Outcome::Failed, ..operation }
 }
 
-fn verdict(operations: &[Operation]) -> Verdict {
+fn verdict(operations: &[Operation]) -> Linearizability {
     let verdict = judge(&History::new(operations.to_vec()).unwrap(), Limits::default());
-    assert_eq!(verdict == Verdict::Linearizable, brute::has_order(operations), "{verdict}");
+    assert_eq!(verdict == Linearizability::Linearizable, brute::has_order(operations), "{verdict}");
     verdict
 }
 
 fn assert_linearizable(operations: &[Operation]) {
-    assert_eq!(verdict(operations), Verdict::Linearizable);
+    assert_eq!(verdict(operations), Linearizability::Linearizable);
 }
 
 fn evidence(operations: &[Operation]) -> Evidence {
     match verdict(operations) {
-        Verdict::NotLinearizable { key, evidence } if key == "k" => evidence,
+        Linearizability::NotLinearizable { key, evidence } if key == "k" => evidence,
         other => panic!("{other}"),
     }
 }
@@ -214,12 +215,12 @@ fn keys_are_independent_and_the_first_violation_is_reported() {
     let mut history = vec![at("a", put(1, (0, 10), "x")), at("b", get(1, (20, 30), ""))];
     assert_eq!(
         judge(&History::new(history.clone()).unwrap(), Limits::default()),
-        Verdict::Linearizable,
+        Linearizability::Linearizable,
         "a write to one key does not affect another key"
     );
     history.extend([at("d", get(2, (0, 1), "y")), at("c", get(2, (0, 1), "y"))]);
     let verdict = judge(&History::new(history).unwrap(), Limits::default());
-    assert!(matches!(verdict, Verdict::NotLinearizable { ref key, .. } if key == "c"), "{verdict}");
+    assert!(matches!(verdict, Linearizability::NotLinearizable { ref key, .. } if key == "c"), "{verdict}");
 }
 
 #[test]
@@ -232,7 +233,8 @@ fn evidence_contains_only_the_operations_that_matter() {
         .collect();
     history.push(get(3, (15_050, 15_060), "v149"));
     let limits = Limits::default();
-    let Verdict::NotLinearizable { evidence, .. } = judge(&History::new(history).unwrap(), limits) else {
+    let Linearizability::NotLinearizable { evidence, .. } = judge(&History::new(history).unwrap(), limits)
+    else {
         panic!("a stale read was not noticed")
     };
     let shown: Vec<_> = evidence.operations.iter().map(ToString::to_string).collect();
@@ -243,11 +245,11 @@ fn evidence_contains_only_the_operations_that_matter() {
 #[test]
 fn a_reached_limit_means_undecided() {
     let history = History::new(vec![put(1, (0, 10), "a"), get(2, (20, 30), "a")]).unwrap();
-    let verdict = judge(&history, Limits { time_max: Duration::ZERO, ..Limits::default() });
-    assert_eq!(verdict, Verdict::Undecided { key: "k".into(), why: "the time limit was reached" });
+    let verdict = judge(&history, Limits { time_max: Some(Duration::ZERO), ..Limits::default() });
+    assert_eq!(verdict, Linearizability::Undecided { key: "k".into(), why: "the time limit was reached" });
     let verdict = judge(&history, Limits { states_max: 0, ..Limits::default() });
     let why = "the limit for remembered states was reached";
-    assert_eq!(verdict, Verdict::Undecided { key: "k".into(), why });
+    assert_eq!(verdict, Linearizability::Undecided { key: "k".into(), why });
 }
 
 #[test]
@@ -255,13 +257,13 @@ fn a_violation_takes_precedence_over_an_undecided_key() {
     let other = Operation { key: "a".into(), ..put(1, (0, 10), "a") };
     let history = History::new(vec![other, get(2, (20, 30), "b")]).unwrap();
     let verdict = judge(&history, Limits { states_max: 0, ..Limits::default() });
-    assert_eq!(verdict.exit(), 23, "{verdict}");
+    assert_eq!(verdict.verdict(), Verdict::Violated, "{verdict}");
 }
 
 #[test]
-fn each_verdict_has_its_exit_code() {
+fn each_verdict_has_its_place_among_the_verdicts_of_a_run() {
     assert_linearizable(&[put(1, (0, 10), "a")]);
-    assert_eq!(Verdict::Linearizable.exit(), 0);
-    assert_eq!(verdict(&[get(1, (0, 10), "a")]).exit(), 23);
-    assert_eq!(Verdict::Undecided { key: "k".into(), why: "" }.exit(), 25);
+    assert_eq!(Linearizability::Linearizable.verdict(), Verdict::Verified);
+    assert_eq!(verdict(&[get(1, (0, 10), "a")]).verdict(), Verdict::Violated);
+    assert_eq!(Linearizability::Undecided { key: "k".into(), why: "" }.verdict(), Verdict::Incomplete);
 }

@@ -8,7 +8,7 @@ use super::run::recovery::Violation;
 use super::run::{self, Outcome, Recovery};
 use raftlab_judge::history::{History, HistoryError};
 use raftlab_judge::journals::{self, Options};
-use raftlab_judge::linearizable::{self, Limits, Verdict as Order};
+use raftlab_judge::linearizable::{self, Limits, Linearizability as Order};
 
 /// A violation, or another problem of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,10 +31,13 @@ pub fn run(plan: &Plan, weakening: Option<Weakening>) -> (Outcome, Option<Findin
 fn judge(outcome: &mut Outcome, weakening: Option<Weakening>) -> Option<Finding> {
     let incarnations = std::mem::take(&mut outcome.incarnations);
     let options = Options { replaced_disks: outcome.replaced_disks.clone(), ..Options::weakened(weakening) };
-    let report = journals::replay(incarnations, &options);
+    let report = journals::judge(
+        &journals::Journals::Records(incarnations),
+        &Options { is_verdict_only: true, ..options },
+    );
     if let Some(finding) = report.findings.first() {
         let property = finding.property.map_or("replay", |property| property).to_string();
-        return Some(Finding { property, why: finding.to_string(), exit: report.exit });
+        return Some(Finding { property, why: finding.to_string(), exit: report.verdict.exit() });
     }
     if let Some(why) = &outcome.panicked {
         return Some(Finding { property: "no panic".into(), why: why.clone(), exit: exit::VIOLATED });

@@ -20,9 +20,9 @@ use crate::run;
 use crate::run::disk_log;
 use crate::run::fault_windows::FaultKind;
 use crate::run::files::{DELETED, FaultLine, RunDocument};
-use raftlab_judge::history::{Action, History, HistoryError, LoggedWrite, Operation};
-use raftlab_judge::journals::{self, IncarnationId, Kind, Options, Report};
-use raftlab_judge::linearizable::{self, Limits, Verdict as Order};
+use raftlab_judge::history::{self, Action, History, HistoryError, LoggedWrite, Operation, OtherClients};
+use raftlab_judge::journals::{self, FindingKind, IncarnationId, Journals, Options, Report};
+use raftlab_judge::linearizable::Limits;
 
 /// File with the injected faults, and how often each fired after its injection.
 pub const DECLARED: &str = "declared.json";
@@ -40,7 +40,9 @@ pub fn judge(dir: &Path) -> Result<Judgements, Failure> {
     let options = Options { keys: shared_keys(dir), ..options(dir)? };
     let logs = if journals.is_dir() { disk_log::read(&journals)? } else { Logs::new() };
     let validation = if logs.is_empty() {
-        journals.is_dir().then(|| validation(journals::validate(&journals, &options)))
+        journals
+            .is_dir()
+            .then(|| validation(journals::judge(&Journals::Directory(journals.clone()), &options)))
     } else {
         Some(observed::validation(&run::read::read(dir)?, &logs, &options.keys))
     };
@@ -149,36 +151,32 @@ fn last_incarnations(journals: &Path) -> BTreeSet<IncarnationId> {
 pub fn validation(report: Report) -> Validation {
     let totals = report.totals;
     let summary = format!(
-        "{}: {} servers, {} incarnations, {} steps replayed in {:.1} s",
+        "{}: {} servers, {} incarnations, {} steps",
         report.summary(),
         totals.servers,
         totals.incarnations,
-        totals.steps,
-        report.seconds
+        totals.steps
     );
     let findings = report.findings.iter().map(ToString::to_string);
-    let judged = report.properties.iter().map(|property| {
-        let says = match (property.holds, property.not_judged) {
-            (Some(true), _) => format!("evaluated {} times", property.judged),
-            (Some(false), _) => "violated".into(),
-            (None, Some(why)) => why.into(),
-            (None, None) => "never evaluated".into(),
-        };
-        Judged { name: property.name.into(), holds: property.holds, says }
+    let judged = report.properties.iter().map(|checked| Judged {
+        name: checked.property.name.into(),
+        holds: checked.holds(),
+        says: checked.details(),
     });
-    let defect = report.findings.iter().filter(|_| report.exit == exit::VIOLATED).find_map(|finding| {
-        let (verdict, exit) = match finding.kind {
-            Kind::Violated => return None,
-            Kind::Diverged => (Verdict::Violated, exit::DIVERGED),
-            Kind::Input => (Verdict::Error, exit::DATA),
-        };
-        Some(Reason::new("journals", verdict, exit, finding.message.as_str()))
+    let exit = |kind| match kind {
+        FindingKind::Violated => exit::VIOLATED,
+        FindingKind::Diverged => exit::DIVERGED,
+        FindingKind::Refused => exit::DATA,
+    };
+    let defect = report.findings.iter().find(|finding| finding.kind != FindingKind::Violated);
+    let defect = defect.filter(|_| report.worst() == Some(FindingKind::Violated)).map(|finding| {
+        Reason::new("journals", finding.kind.verdict(), exit(finding.kind), finding.message.as_str())
     });
     Validation {
         what: "replay",
         defect,
         verdict: report.verdict,
-        exit: report.exit,
+        exit: report.worst().map_or(report.verdict.exit(), exit),
         lines: std::iter::once(summary).chain(findings).collect(),
         properties: judged.collect(),
         figures: report.figures,
@@ -202,7 +200,7 @@ pub fn linearizability(
         let (picture, added) = Default::default();
         Some(Linearizability { verdict, exit, says, operations: 0, writes: 0, picture, added })
     };
-    let mut history = match History::open(&path) {
+    let history = match History::open(&path) {
         Ok((_, history)) => history,
         Err(error @ (HistoryError::Empty | HistoryError::NothingDone(_))) => {
             return none(Verdict::Vacuous, exit::VACUOUS, error.to_string());
@@ -212,38 +210,21 @@ pub fn linearizability(
             return none(Verdict::Error, failure.exit, failure.message);
         }
     };
-    let is_acknowledged = |own: &&Operation| own.is_done() && own.action != Action::Get;
-    let operations = history.operations().len() as u64;
-    let writes = history.operations().iter().filter(is_acknowledged).count() as u64;
     // A person may repeat a failed write with another program, but does not guess the values of a scenario or a load.
     let has_scenario = document(dir).is_some_and(|document| document.scenario.is_some());
     let is_unique = |own: &Operation| {
         matches!(own.action, Action::Put(_) | Action::Cas { value: Some(_), .. })
             && (has_scenario || own.key.starts_with(load::KEY_PREFIX))
     };
-    let added = history.complete(log.unwrap_or_default(), is_unique);
-    let judged = match linearizable::judge(&history, Limits::default()) {
-        Order::NotLinearizable { key, .. } if log.is_none() && shared.contains(&key) => Order::Undecided {
-            key,
-            why: "other clients may have written it, and only complete journals show that",
-        },
-        judged => judged,
+    let limits = Limits { time_max: Some(std::time::Duration::from_secs(60)), ..Limits::default() };
+    let others = OtherClients { keys: shared, log, is_unique: &is_unique };
+    let history::HistoryReport { verdict, summary: says, operations, writes, evidence, added } =
+        history::judge(history.operations().to_vec(), &others, limits);
+    let exit = match verdict {
+        Verdict::Violated => exit::NOT_LINEARIZABLE,
+        Verdict::Incomplete => exit::UNDECIDED,
+        verdict => verdict.exit(),
     };
-    let (verdict, picture) = match &judged {
-        Order::Linearizable => (Verdict::Verified, String::new()),
-        Order::NotLinearizable { evidence, .. } => (Verdict::Violated, evidence.to_string()),
-        Order::Undecided { .. } => (Verdict::Incomplete, String::new()),
-    };
-    let says = match &judged {
-        Order::Linearizable if added.is_empty() => "the history is linearizable".to_string(),
-        Order::Linearizable => {
-            "the history is linearizable, with further writes from the servers' logs".to_string()
-        }
-        Order::NotLinearizable { key, evidence } if evidence.is_stale_read => {
-            format!("stale read of key {key:?}")
-        }
-        Order::NotLinearizable { key, .. } => format!("the operations on key {key:?} are not linearizable"),
-        Order::Undecided { key, why } => format!("undecided for key {key:?}: {why}"),
-    };
-    Some(Linearizability { verdict, exit: judged.exit(), says, operations, writes, picture, added })
+    let picture = evidence.map(|evidence| evidence.to_string()).unwrap_or_default();
+    Some(Linearizability { verdict, exit, says, operations, writes, picture, added })
 }

@@ -169,7 +169,9 @@ fn on_stage(scenario: &str, setup: Setup) -> Result<Setup, Refused> {
         return Ok(setup);
     }
     let (_, mut servers) = session::play_and(scenario, Purpose::Search, |dir, _, running| {
-        journals::last_servers(&judgements::journals(dir), &judgements::options(dir)?, running)
+        let recorded = journals::Journals::Directory(judgements::journals(dir));
+        journals::last_servers(&recorded, &judgements::options(dir)?, running)
+            .map_err(|error| Failure::data(error.to_string()))
     })?;
     if setup.bounds.max_compactions > 0 || servers.iter().any(|server| server.raft.snapshot().is_some()) {
         if servers.iter().any(|server| server.raft.term().0 > snapshots::TERM_MAX) {

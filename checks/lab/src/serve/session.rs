@@ -123,7 +123,8 @@ pub fn play(text: &str, purpose: Purpose) -> Result<Session, Refused> {
         let judgements = if purpose == Purpose::Stage {
             let options =
                 Options { all_events_from: Some(session.all_events_from), ..judgements::options(dir)? };
-            let replayed = journals::validate(&judgements::journals(dir), &options);
+            let replayed =
+                journals::judge(&journals::Journals::Directory(judgements::journals(dir)), &options);
             Judgements { validation: Some(judgements::validation(replayed)), ..Judgements::default() }
         } else {
             judgements::judge(dir)?

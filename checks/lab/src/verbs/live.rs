@@ -69,7 +69,8 @@ pub fn report(ReportArgs { dir, killed }: &ReportArgs, console: &Console) -> Res
     let mut files = std::fs::read_dir(dir).into_iter().flatten().flatten();
     if files.any(|file| file.file_name().to_str().and_then(journal::named).is_some()) {
         let options = Options { killed: killed.iter().copied().collect(), ..Options::default() };
-        let checked = judgements::validation(journals::validate(dir, &options));
+        let checked =
+            judgements::validation(journals::judge(&journals::Journals::Directory(dir.clone()), &options));
         let (summary, findings) = checked.lines.split_first().expect("the first line is the summary");
         for finding in findings {
             console.print(&fit(&format!("✗ {finding}\n")));

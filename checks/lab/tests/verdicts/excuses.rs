@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use raftlab_judge::journals::{self, Finding, Kind};
+use raftlab_judge::journals::{self, FindingKind as Kind, ReplayFinding as Finding};
 use raftlab_lab::report::{Judgements, judgements, write};
 
 use super::{START, built_in, json, run, verdict};
@@ -99,8 +99,11 @@ fn nothing_excuses_a_missing_last_journal() {
 #[test]
 fn an_expected_violation_excuses_no_other_finding() {
     let dir = run("hidden", &built_in("bypassed"));
-    for (kind, exit) in [(Kind::Violated, 0), (Kind::Input, 65), (Kind::Diverged, 24)] {
-        let mut replay = journals::validate(&dir.join("journals"), &judgements::options(&dir).unwrap());
+    for (kind, exit) in [(Kind::Violated, 0), (Kind::Refused, 65), (Kind::Diverged, 24)] {
+        let mut replay = journals::judge(
+            &journals::Journals::Directory(dir.join("journals")),
+            &judgements::options(&dir).unwrap(),
+        );
         replay.findings.push(Finding { kind, position: None, property: None, message: "later".into() });
         let validation = Some(judgements::validation(replay));
         let judged = Judgements { validation, ..judgements::judge(&dir).unwrap() };

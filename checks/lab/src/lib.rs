@@ -8,14 +8,12 @@
 //! | [`run`] | the files of a run |
 //! | [`report`] | the verdict of a run, with pictures, for terminal and browser |
 //! | [`random`] | simulated clusters with random faults, one per seed |
-//! | [`diagnose`] | the cause of an incident, from metrics and logs alone |
 //! | [`serve`] | the web lab, in which a person breaks a simulated cluster by hand |
 //! | [`verbs`] | the command line |
 //!
 //! The crate `raftlab-judge` replays the journals of a run, and checks its clients' history for linearizability.
 
 pub mod cluster;
-pub mod diagnose;
 pub mod play;
 pub mod random;
 pub mod report;

@@ -20,6 +20,7 @@ pub(crate) mod clean;
 pub mod cli;
 mod compare;
 pub mod control;
+pub mod diagnose;
 mod drill;
 mod help;
 pub mod live;
@@ -36,7 +37,6 @@ use self::assignment::AssignmentArgs;
 use self::clean::CleanArgs;
 use self::cli::{CompareArgs, DiagnoseArgs, DrillArgs, On, ReportArgs, RunArgs, RunOptions, UpArgs};
 use self::start::Start;
-use crate::diagnose::{alerts, diagnose};
 use crate::random::{self, RandomArgs};
 use crate::scenario::library;
 use crate::serve::{self, ServeArgs};
@@ -135,8 +135,10 @@ pub fn main() -> Result<u8, Failure> {
         },
         Command::Status => live::send(control::STATUS, common, console),
         Command::Down => live::send("down", common, console),
-        Command::Diagnose(DiagnoseArgs { alerts: Some(system), .. }) => print(&alerts::alerts(&system)),
-        Command::Diagnose(args) => diagnose(&args.what, args.lasts, common, console),
+        Command::Diagnose(DiagnoseArgs { alerts: Some(system), .. }) => {
+            print(&raftlab_diagnose::alerts(&system))
+        }
+        Command::Diagnose(args) => diagnose::diagnose(&args, common, console),
         Command::Drill(args) => drill::drill(&args, common, console),
         Command::Random(args) if args.on != On::Sim => live::soak(&args, common, console),
         Command::Random(args) => random::random(&args, common, console),

@@ -1,32 +1,15 @@
 //! Diagnoses of incidents with a known cause.
 //!
-//! Most incidents come from scenarios, simulated with several seeds each. `synthetic.rs` writes the metrics of the
-//! others by hand. `files.rs` tests missing and damaged input.
-
-mod argument;
-mod etcd;
-mod files;
-mod synthetic;
+//! They come from scenarios, simulated with several seeds each. The crate `raftlab-diagnose` has the other tests.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Output;
 
-use raftlab_lab::diagnose::argument::Confidence;
-use raftlab_lab::diagnose::causes::CAUSES;
-use raftlab_lab::diagnose::{Diagnosis, Outcome};
+use raftlab_diagnose::evidence::Confidence;
+use raftlab_diagnose::{CAUSES, Diagnosis, Health};
 use raftlab_lab::scenario::library::SCENARIOS;
-
-/// Files that a run has and a production system does not.
-const TEST_FILES: [&str; 7] = [
-    "faults.jsonl",
-    "declared.json",
-    "scenario.json",
-    "run.json",
-    "report.json",
-    "index.html",
-    "verdict.txt",
-];
+use raftlab_lab::verbs::diagnose::of_run;
 
 /// Creates an empty directory.
 fn fresh(name: &str) -> PathBuf {
@@ -55,7 +38,7 @@ fn run(scenario: &str, seed: u64, set: &[&str]) -> PathBuf {
 
 /// Diagnoses a directory.
 fn diagnose(dir: &Path) -> Diagnosis {
-    Diagnosis::of_directory(dir).unwrap_or_else(|failure| panic!("{}: {failure}", dir.display()))
+    Diagnosis::of(of_run(dir).unwrap_or_else(|failure| panic!("{}: {failure}", dir.display())))
 }
 
 /// Returns the named causes.
@@ -71,26 +54,20 @@ fn check(scenario: &str, cause: &str, server: Option<&str>, not: &[&str]) {
             continue;
         }
         let diagnosis = diagnose(&run(scenario, seed, set));
-        let text = diagnosis.text();
+        let text = diagnosis.to_string();
         assert_eq!(named(&diagnosis).first(), Some(&cause), "seed {seed}:\n{text}");
-        assert_eq!((diagnosis.outcome, diagnosis.exit()), (Outcome::Named, 0));
+        assert_eq!(diagnosis.health, Health::Explained);
         let first = &diagnosis.causes[0];
-        assert!(!first.argument.pro.is_empty() && !first.cause.next.is_empty());
+        assert!(!first.evidence.pro.is_empty() && !first.next.is_empty());
         if let Some(server) = server {
-            assert_eq!(first.argument.servers, [server], "seed {seed}:\n{text}");
+            assert_eq!(first.evidence.servers, [server], "seed {seed}:\n{text}");
         }
         for other in &diagnosis.causes {
             if not.contains(&other.cause.name) {
-                assert_eq!(
-                    other.argument.confidence(),
-                    Confidence::RuledOut,
-                    "{}:\n{text}",
-                    other.cause.name
-                );
-                assert!(!other.argument.contra.is_empty(), "why not {}?\n{text}", other.cause.name);
+                assert_eq!(other.confidence, Confidence::RuledOut, "{}:\n{text}", other.cause.name);
+                assert!(!other.evidence.contra.is_empty(), "why not {}?\n{text}", other.cause.name);
             }
         }
-        assert!(text.contains(&format!("DIAGNOSIS {cause} at ")), "{text}");
     }
 }
 
@@ -173,13 +150,12 @@ fn a_removed_leader() {
     for seed in 1..5 {
         let diagnosis = diagnose(&run("membership", seed, &[]));
         // With some seeds the election takes so long that clients finish nothing for a second.
-        let expected = if diagnosis.harm.is_empty() { &[][..] } else { &["leader-removed"] };
-        assert_eq!(named(&diagnosis), expected, "seed {seed}:\n{}", diagnosis.text());
-        assert_eq!(diagnosis.exit(), 0);
+        let expected = if diagnosis.impact.is_empty() { &[][..] } else { &["leader-removed"] };
+        assert_eq!(named(&diagnosis), expected, "seed {seed}:\n{diagnosis}");
+        assert_ne!(diagnosis.health, Health::Undecided);
         // The disks were slow before, but too briefly to matter.
         let is_noted = |what: &str| diagnosis.notes.iter().any(|note| note.contains(what));
-        assert!(is_noted("were slow from") && is_noted("and recovered"), "{}", diagnosis.text());
-        assert_eq!(is_noted("was removed; "), expected.is_empty(), "{}", diagnosis.text());
+        assert!(is_noted("were briefly slow") && is_noted("was removed"), "{diagnosis}");
     }
 }
 
@@ -188,10 +164,9 @@ fn a_healthy_cluster() {
     for scenario in ["replication", "rejoin-quiet", "snapshot"] {
         for seed in [1, 2] {
             let diagnosis = diagnose(&run(scenario, seed, &[]));
-            let text = diagnosis.text();
-            assert_eq!((diagnosis.outcome, diagnosis.exit()), (Outcome::Healthy, 0), "{scenario}:\n{text}");
-            assert!(named(&diagnosis).is_empty() && diagnosis.harm.is_empty());
-            assert!(text.contains("DIAGNOSIS the cluster is healthy"), "{text}");
+            let text = diagnosis.to_string();
+            assert_eq!(diagnosis.health, Health::Healthy, "{scenario}:\n{text}");
+            assert!(named(&diagnosis).is_empty() && diagnosis.impact.is_empty());
             let is_noted = diagnosis.notes.iter().any(|note| note.starts_with("n3 "));
             assert_eq!(is_noted, scenario != "replication", "a note about n3 in {scenario}:\n{text}");
         }
@@ -199,31 +174,8 @@ fn a_healthy_cluster() {
 }
 
 #[test]
-fn a_diagnosis_does_not_use_the_injected_faults() {
-    for scenario in ["slow-disk", "bypassed", "election"] {
-        let dir = run(scenario, 4, &[]);
-        let (before, json) = (diagnose(&dir).text(), diagnose(&dir).json().unwrap());
-        for name in TEST_FILES {
-            let _ = fs::remove_file(dir.join(name));
-        }
-        let _ = fs::remove_dir_all(dir.join("journals"));
-        assert_eq!(diagnose(&dir).text(), before);
-        assert_eq!(diagnose(&dir).json().unwrap(), json);
-        // Events about faults do not change the result either.
-        let events = fs::read_to_string(dir.join("events.jsonl")).unwrap();
-        let fault = events.lines().next().unwrap().replace("\"kind\":\"role\"", "\"kind\":\"fault\"");
-        assert!(fault.contains("\"fault\""), "{fault}");
-        fs::write(dir.join("events.jsonl"), format!("{fault}\n{events}")).unwrap();
-        let text = diagnose(&dir).text();
-        assert_eq!(text, before);
-        assert!(!text.contains("purpose"), "{text}");
-    }
-}
-
-#[test]
 fn every_cause_has_an_existing_scenario() {
     for cause in CAUSES {
-        assert!(!cause.next.is_empty(), "{} has no next step", cause.name);
         if let Some(scenario) = cause.scenario {
             assert!(SCENARIOS.iter().any(|(name, _)| *name == scenario), "{}: {scenario}", cause.name);
         }
@@ -241,15 +193,22 @@ fn the_diagnosis_is_available_as_json() {
     let output = lab(&["diagnose", path, "-w", "json"]);
     assert_eq!(output.status.code(), Some(0), "{}", String::from_utf8_lossy(&output.stderr));
     let document: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
-    assert_eq!(document["schema"], "raftlab-diagnosis/1");
-    assert_eq!((&document["outcome"], &document["exit"]), (&"named".into(), &0.into()));
+    assert_eq!(document["health"], "explained");
     let first = &document["causes"][0];
-    assert_eq!((&first["cause"], &first["scenario"]), (&"leader-cut-off".into(), &"minority".into()));
+    assert_eq!((&first["name"], &first["scenario"]), (&"leader-cut-off".into(), &"minority".into()));
     assert_eq!(first["servers"], serde_json::json!(["n1"]));
-    assert!(first["for"].as_array().is_some_and(|signs| signs.len() > 1));
-    let count =
-        document["causes"].as_array().unwrap().len() + document["ruled_out"].as_array().unwrap().len();
-    assert_eq!(count, CAUSES.len());
+    assert!(first["pro"].as_array().is_some_and(|signs| signs.len() > 1));
+    assert_eq!(document["causes"].as_array().unwrap().len(), CAUSES.len());
     let simple = lab(&["diagnose", path, "-w", "simple"]);
     assert_eq!(String::from_utf8_lossy(&simple.stdout), "leader-cut-off at n1 (almost certain)\n");
+}
+
+#[test]
+fn the_exit_code_tells_an_undecided_diagnosis_from_bad_input() {
+    let page = fresh("exit").join("n1.prom");
+    fs::write(&page, "etcd_server_has_leader 1\netcd_server_is_leader 1\n").unwrap();
+    for (source, exit) in [(page.to_str().unwrap(), 3), ("no/such/thing", 65), ("127.0.0.1:1", 69)] {
+        assert_eq!(lab(&["diagnose", source, "--for", "1s"]).status.code(), Some(exit), "{source}");
+    }
+    assert_eq!(lab(&["diagnose", "--alerts", "etcd"]).stdout, raftlab_diagnose::alerts("etcd").as_bytes());
 }

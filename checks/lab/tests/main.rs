@@ -5,7 +5,6 @@ mod clean;
 mod cluster;
 mod control;
 mod diagnose;
-mod diagnosed;
 mod findings;
 mod hostile;
 mod journals;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Output;
 
-use raftlab_lab::diagnose::Diagnosis;
+use raftlab_diagnose::Diagnosis;
 use raftlab_lab::scenario::library::SCENARIOS;
 
 /// Returns the path of this test's directory, which does not exist yet.
@@ -281,14 +281,14 @@ fn every_drill_is_diagnosed_from_metrics_and_logs_alone() {
                 assert!(!text.contains(word), "{scenario}: {word} in {name}");
             }
         }
-        let diagnosis = Diagnosis::of_directory(&files).unwrap();
+        let diagnosis = Diagnosis::of(raftlab_lab::verbs::diagnose::of_run(&files).unwrap());
         std::fs::remove_dir_all(&files).unwrap();
         let named: Vec<_> = diagnosis.named().map(|named| named.cause.name).collect();
-        assert_eq!(named.first(), Some(&cause), "{scenario}: {}", diagnosis.text());
+        assert_eq!(named.first(), Some(&cause), "{scenario}: {diagnosis}");
         let argued = diagnosis.named().next().unwrap();
-        assert!(!argued.argument.pro.is_empty(), "no evidence for {cause}");
-        let against = diagnosis.causes.iter().filter(|cause| !cause.argument.contra.is_empty());
-        assert!(against.count() > 2, "too few causes are ruled out: {}", diagnosis.text());
+        assert!(!argued.evidence.pro.is_empty(), "no evidence for {cause}");
+        let against = diagnosis.causes.iter().filter(|cause| !cause.evidence.contra.is_empty());
+        assert!(against.count() > 2, "too few causes are ruled out: {diagnosis}");
         diagnosed += 1;
     }
     assert_eq!(diagnosed, 7, "{list}");

@@ -7,6 +7,7 @@ pub mod metrics;
 pub mod roles;
 mod sample;
 mod span;
+mod systems;
 
 use std::fmt;
 
@@ -14,8 +15,9 @@ use raftlab_node::event::Event;
 use raftlab_units::format::duration;
 use serde::{Deserialize, Serialize};
 
-pub use self::sample::{PeerSample, Role, Sample, count, slow_fsyncs};
+pub use self::sample::{PeerSample, Role, Sample};
 pub use self::span::{Span, seconds};
+pub use self::systems::{Profile, System};
 
 /// Everything that monitoring has recorded of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -1,84 +1,121 @@
-//! Metrics in Prometheus' text format: single values, and the pages of several servers combined into one.
+//! Metrics in Prometheus' text format: a parser, and the pages of several servers combined into one.
+//!
+//! The parser is our own, because a simulated run parses a page per server every 200 ms. It borrows from the text and
+//! allocates one list; `prometheus-parse`, the usual library, runs regular expressions and copies every label.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
+use std::iter;
 
 use raftlab_node::chaos::FaultCount;
 
-/// Returns the value of a metric without labels.
-pub fn value(page: &str, name: &str) -> Option<f64> {
-    let line = page.lines().find(|line| line.strip_prefix(name).is_some_and(|rest| rest.starts_with(' ')))?;
-    line.rsplit(' ').next()?.parse().ok()
+/// A line of a page: `name{label="value"} 1.5`. A timestamp after the value is ignored.
+#[derive(Clone, Copy, Debug)]
+struct Line<'a> {
+    name: &'a str,
+    labels: Labels<'a>,
+    value: f64,
 }
 
-/// Returns all values of a metric with labels.
-pub fn values<'a>(page: &'a str, name: &'a str) -> impl Iterator<Item = (Labels<'a>, f64)> + 'a {
-    page.lines().filter_map(move |line| {
-        let (labels, value) = line.strip_prefix(name)?.strip_prefix('{')?.rsplit_once('}')?;
-        Some((Labels(labels), value.trim().parse().ok()?))
-    })
+/// The labels of a value.
+#[derive(Clone, Copy, Debug)]
+pub struct Labels<'a>(&'a str);
+
+/// A parsed page of metrics.
+#[derive(Clone, Debug, Default)]
+pub struct Page<'a>(Vec<Line<'a>>);
+
+impl<'a> Line<'a> {
+    /// Parses a line. Returns `None` for comments, and for anything else that is not a value.
+    fn parse(line: &'a str) -> Option<Line<'a>> {
+        let line = Some(line.trim_start()).filter(|line| !line.starts_with('#'))?;
+        let (name, mut rest) = line.split_at(line.find(['{', ' ', '\t'])?);
+        let mut labels = Labels("");
+        if let Some(inside) = rest.trim_start().strip_prefix('{') {
+            // A label's value may contain braces, so only the last label shows where the list ends.
+            let after = Labels(inside).iter().last().map_or(inside, |(.., after)| after);
+            rest = after.trim_start_matches([',', ' ']).strip_prefix('}')?;
+            labels = Labels(&inside[..inside.len() - after.len()]);
+        }
+        Some(Line { name, labels, value: rest.split_ascii_whitespace().next()?.parse().ok()? })
+    }
 }
 
-/// A metrics page with an index, so that each metric is found quickly by its name.
-#[derive(Debug)]
-pub struct Page<'a>(HashMap<&'a str, &'a str>);
+impl<'a> Labels<'a> {
+    /// Returns the value of a label. Escapes such as `\"` stay as they are.
+    pub fn get(self, label: &str) -> Option<&'a str> {
+        self.iter().find(|(name, ..)| *name == label).map(|(_, value, _)| value)
+    }
+
+    /// Returns each label's name, its value, and the text after it.
+    fn iter(self) -> impl Iterator<Item = (&'a str, &'a str, &'a str)> {
+        let first = |text: &'a str| {
+            let (name, rest) = text.split_once('=').filter(|(name, _)| !name.contains('}'))?;
+            let mut is_escaped = false;
+            let (value, after) = rest.trim_start().strip_prefix('"')?.split_once(|letter| {
+                let is_end = letter == '"' && !is_escaped;
+                is_escaped = letter == '\\' && !is_escaped;
+                is_end
+            })?;
+            Some((name.trim_matches([',', ' ']), value, after))
+        };
+        iter::successors(first(self.0), move |(.., after)| first(after))
+    }
+}
 
 impl<'a> Page<'a> {
-    /// Creates the index of a page. All lines of a metric must be next to each other.
-    pub fn new(page: &'a str) -> Page<'a> {
-        let mut lines = HashMap::new();
-        let mut rest = page;
-        while let Some(name) = rest.split(['{', ' ', '\n']).next().filter(|_| !rest.is_empty()) {
-            let is_next =
-                |line: &&str| line.strip_prefix(name).is_some_and(|rest| rest.starts_with(['{', ' ']));
-            let length = rest.split_inclusive('\n').take_while(is_next).map(str::len).sum::<usize>();
-            let length = length.max(rest.find('\n').map_or(rest.len(), |end| end + 1));
-            let (own, later) = rest.split_at(length);
-            lines.insert(name, own);
-            rest = later;
-        }
-        Page(lines)
+    /// Parses a page. Lines that are not values are skipped.
+    pub fn new(text: &'a str) -> Page<'a> {
+        Page(text.lines().filter_map(Line::parse).collect())
     }
 
-    /// Returns the value of a metric. If it has labels, they are part of `name`, exactly as on the page.
-    pub fn value(&self, name: &str) -> Option<f64> {
-        value(self.0.get(name.split('{').next()?)?, name)
+    /// Returns the name of each value.
+    pub fn names(&self) -> impl Iterator<Item = &'a str> {
+        self.0.iter().map(|line| line.name)
     }
 
-    /// Returns the text before `infix` in a metric's name; the shortest, if several metrics contain `infix`.
-    pub fn prefix(&self, infix: &str) -> Option<&'a str> {
-        self.0.keys().filter_map(|name| Some(name.split_once(infix)?.0)).min_by_key(|prefix| prefix.len())
+    /// Returns all values of a metric, with their labels.
+    pub fn values(&self, name: &str) -> impl Iterator<Item = (Labels<'a>, f64)> {
+        self.0.iter().filter(move |line| line.name == name).map(|line| (line.labels, line.value))
+    }
+
+    /// Returns the first value of a metric that has these labels. It may have others, too.
+    pub fn value(&self, name: &str, with: &[(&str, &str)]) -> Option<f64> {
+        let has_all = |labels: Labels<'_>| with.iter().all(|(label, value)| labels.get(label) == Some(value));
+        self.values(name).find(|(labels, _)| has_all(*labels)).map(|(_, value)| value)
     }
 
     /// Returns the upper bound of the bucket with this quantile of a histogram, which is given by its `_bucket` metric.
     /// `None` if it is empty, or the bucket has no upper bound.
-    pub fn quantile(&self, buckets: &'a str, share: f64) -> Option<f64> {
-        let bound = |labels: Labels<'_>| labels.get("le")?.parse::<f64>().ok();
-        let mut all: Vec<(f64, f64)> =
-            self.values(buckets).filter_map(|(labels, below)| Some((bound(labels)?, below))).collect();
-        all.sort_by(|a, b| a.0.total_cmp(&b.0));
-        let total = all.last().map(|(_, total)| *total).filter(|total| *total > 0.0)?;
-        all.iter()
-            .find(|(_, below)| *below >= total * share)
-            .map(|(bound, _)| *bound)
-            .filter(|bound| bound.is_finite())
+    pub fn quantile(&self, buckets: &str, share: f64) -> Option<f64> {
+        let total = self.values(buckets).map(|(_, below)| below).reduce(f64::max).filter(|all| *all > 0.0)?;
+        let reached = self.values(buckets).filter(|(_, below)| *below >= total * share);
+        let bounds = reached.filter_map(|(labels, _)| labels.get("le")?.parse().ok());
+        bounds.reduce(f64::min).filter(|bound| bound.is_finite())
     }
 
-    /// Returns all values of a metric with labels.
-    pub fn values(&self, name: &'a str) -> impl Iterator<Item = (Labels<'a>, f64)> + 'a {
-        values(self.0.get(name).copied().unwrap_or_default(), name)
+    /// Removes these prefixes from the names of the metrics.
+    #[must_use]
+    pub fn without(mut self, prefixes: &[&str]) -> Page<'a> {
+        for Line { name, .. } in &mut self.0 {
+            *name = prefixes.iter().find_map(|prefix| name.strip_prefix(prefix)).unwrap_or(name);
+        }
+        self
+    }
+
+    /// Splits a combined page by the label `instance`. Without that label, there is one page of an unknown server.
+    pub fn by_instance(self) -> BTreeMap<Option<&'a str>, Page<'a>> {
+        let mut pages = BTreeMap::<_, Page<'a>>::new();
+        for line in self.0 {
+            pages.entry(line.labels.get("instance")).or_default().0.push(line);
+        }
+        pages
     }
 }
 
-/// The labels of a value, as written between the braces.
-#[derive(Clone, Copy, Debug)]
-pub struct Labels<'a>(&'a str);
-
-impl<'a> Labels<'a> {
-    /// Returns the value of a label. Server names and kinds contain no quotes.
-    pub fn get(self, label: &str) -> Option<&'a str> {
-        let mut said = self.0.split(',').filter_map(|pair| pair.split_once('='));
-        said.find(|(name, _)| *name == label).map(|(_, value)| value.trim_matches('"'))
-    }
+/// Returns all values of one metric, without parsing the rest of the page.
+pub fn values<'a>(page: &'a str, name: &'a str) -> impl Iterator<Item = (Labels<'a>, f64)> + 'a {
+    let lines = page.lines().filter(move |line| line.starts_with(name)).filter_map(Line::parse);
+    lines.filter(move |line| line.name == name).map(|line| (line.labels, line.value))
 }
 
 /// Returns whether a raftlab server has counted an event of this kind since its start: `truncated` or `restored`.
@@ -87,67 +124,38 @@ pub fn reports(page: &str, kind: &str) -> bool {
         "truncated" => "raftlab_entries_truncated_total",
         _ => "raftlab_snapshot_installed_total",
     };
-    value(page, name).is_some_and(|count| count > 0.0)
+    values(page, name).any(|(_, count)| count > 0.0)
 }
 
 /// Returns how often each fault has fired.
 pub fn fired(page: &str) -> Vec<FaultCount> {
-    let count = |line: &str| {
-        let (fault, fired) = line.strip_prefix("raftlab_faults_fired_total{fault=\"")?.split_once("\"}")?;
-        Some(FaultCount { fault: fault.to_string(), fired: fired.trim().parse().ok()? })
+    let fault = |(labels, fired): (Labels<'_>, f64)| {
+        Some(FaultCount { fault: labels.get("fault")?.to_string(), fired: count(fired) })
     };
-    page.lines().filter_map(count).collect()
+    values(page, "raftlab_faults_fired_total").filter_map(fault).collect()
 }
 
 /// Combines the pages of several servers into one. Every value gets a label `instance`, as Prometheus itself adds it.
 pub fn together(pages: &BTreeMap<String, String>) -> String {
-    let (mut order, mut families) = (Vec::new(), BTreeMap::<String, (String, String)>::new());
+    // The format wants all lines of a metric together: its name, its comments and its values.
+    let mut families: Vec<(&str, String, String)> = Vec::new();
     for (server, page) in pages {
-        let mut family = String::new();
-        for line in page.lines().filter(|line| *line != "# EOF") {
-            if let Some(said) = line.strip_prefix("# ") {
-                family = said.split(' ').nth(1).unwrap_or_default().to_string();
-                if !families.contains_key(&family) {
-                    order.push(family.clone());
+        let mut at = 0;
+        for line in page.lines().filter(|line| !["# EOF", ""].contains(line)) {
+            if let Some(name) = line.strip_prefix("# ").and_then(|comment| comment.split(' ').nth(1)) {
+                at = families.iter().position(|(known, ..)| *known == name).unwrap_or_else(|| {
+                    families.push((name, String::new(), String::new()));
+                    families.len() - 1
+                });
+                if !families[at].1.lines().any(|known| known == line) {
+                    families[at].1.extend([line, "\n"]);
                 }
-                let (about, _) = families.entry(family.clone()).or_default();
-                if !about.lines().any(|known| known == line) {
-                    about.extend([line, "\n"]);
-                }
-            } else if !line.is_empty() {
-                let (_, values) = families.entry(family.clone()).or_default();
+            } else if let Some((.., values)) = families.get_mut(at) {
                 values.extend([&labelled(line, server), "\n"]);
             }
         }
     }
-    let written = order.iter().filter_map(|family| families.get(family));
-    let text: String = written.flat_map(|(about, values)| [about.as_str(), values]).collect();
-    text + "# EOF\n"
-}
-
-/// Splits a combined page into the pages of its servers. Without the label `instance` there is one page, and its server
-/// is unknown.
-pub fn apart(page: &str) -> Vec<(Option<String>, String)> {
-    let mut pages = BTreeMap::<Option<String>, String>::new();
-    for line in page.lines().filter(|line| !line.starts_with('#') && !line.is_empty()) {
-        let (server, line) = unlabelled(line);
-        pages.entry(server).or_default().extend([line.as_str(), "\n"]);
-    }
-    pages.into_iter().collect()
-}
-
-/// Splits the label `instance` from a line.
-fn unlabelled(line: &str) -> (Option<String>, String) {
-    let labelled = line.split_once("{instance=\"").and_then(|(name, rest)| {
-        let (server, rest) = rest.split_once('"')?;
-        Some((name, server, rest))
-    });
-    let Some((name, server, rest)) = labelled else { return (None, line.to_string()) };
-    let line = match rest.strip_prefix(',') {
-        Some(labels) => format!("{name}{{{labels}"),
-        None => format!("{name}{}", rest.trim_start_matches('}')),
-    };
-    (Some(server.to_string()), line)
+    families.into_iter().map(|(_, comments, values)| comments + &values).collect::<String>() + "# EOF\n"
 }
 
 /// Adds the label `instance` to a line.
@@ -157,4 +165,10 @@ fn labelled(line: &str, server: &str) -> String {
         Some(labels) => format!("{name}{{instance=\"{server}\",{labels}"),
         None => format!("{name}{{instance=\"{server}\"}}{value}"),
     }
+}
+
+/// Converts the value of a counter.
+#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a count that is at least 0")]
+pub fn count(value: f64) -> u64 {
+    value.max(0.0).round() as u64
 }

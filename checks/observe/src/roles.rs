@@ -77,6 +77,8 @@ pub enum Observation<'a> {
     Lost(u64),
     /// The server reported an event.
     Event(&'a EventLine),
+    /// The server took this role in this term at this time, according to its log.
+    Role(u64, Role, u64),
     /// Result of a status request. The server may not have answered.
     Sample(&'a Sample),
 }
@@ -85,7 +87,7 @@ impl Observation<'_> {
     fn at_us(&self) -> u64 {
         match self {
             Observation::Ended(at_us) | Observation::Started(at_us) | Observation::Lost(at_us) => *at_us,
-            Observation::Event(event) => event.at_us,
+            Observation::Role(at_us, ..) | Observation::Event(EventLine { at_us, .. }) => *at_us,
             Observation::Sample(sample) => sample.at_us,
         }
     }
@@ -200,12 +202,15 @@ impl Builder {
             }
             Observation::Lost(at_us) => self.change(at_us, State::Unheard),
             // Events from before a kill may arrive after it.
-            Observation::Event(_) if self.state == State::Down => {}
+            Observation::Event(_) | Observation::Role(..) if self.state == State::Down => {}
             Observation::Event(event) => {
                 if let Some(role) = event.role() {
-                    self.event_at_us = Some(event.at_us);
-                    self.change(event.at_us, State::Up { role, term: event.event.term });
+                    self.observe(Observation::Role(event.at_us, role, event.event.term));
                 }
+            }
+            Observation::Role(at_us, role, term) => {
+                self.event_at_us = Some(at_us);
+                self.change(at_us, State::Up { role, term });
             }
             Observation::Sample(sample) => self.sample(sample),
         }

@@ -8,7 +8,8 @@ use raftlab_node::api::{PeerStatus, StatusDocument};
 pub use raftlab_node::role::Role;
 use serde::{Deserialize, Serialize};
 
-use crate::metrics::Page;
+use crate::metrics::{Page, count};
+use crate::systems::System;
 
 macro_rules! sample {
     ($($(#[$says:meta])* $field:ident: $of:ty,)*) => {
@@ -27,6 +28,8 @@ macro_rules! sample {
 }
 
 sample! {
+    /// The system that the server runs. `None` if its metrics were not read.
+    system: System,
     /// Role of the server.
     role: Role,
     /// Current term of the server.
@@ -52,8 +55,6 @@ sample! {
     fsync_p99_us: u64,
     /// Time since the leader's last contact with a majority, in seconds. `None` if the server is not the leader.
     quorum_age_s: f64,
-    /// Number of entries that the leader's slowest follower is missing. 0 if the server is not the leader.
-    max_lag: u64,
     /// CPU time of the server's process since its start, in seconds.
     cpu_seconds: f64,
     /// Resident memory of the server's process, in bytes.
@@ -138,18 +139,20 @@ impl Sample {
         Sample { at_us, server, ..Sample::default() }
     }
 
-    /// Creates a sample from a server's answers to `/status` and `/metrics`.
+    /// Creates a sample from a server's answers to `/status` and `/metrics`. The page may be empty.
     pub fn of(at_us: u64, status: StatusDocument, page: &str) -> Sample {
+        let page = Sample::of_page(at_us, &status.server, Page::new(page)).unwrap_or_default();
         let voters = status.members.voters().map(String::from).collect();
-        let peer = |own: PeerStatus| {
-            let (server, heard_ms, lag) = (own.server, own.heard_ms_ago, Some(own.lag));
+        let peer = |peer: PeerStatus| {
+            let (server, heard_ms, lag) = (peer.server, peer.heard_ms_ago, Some(peer.lag));
             PeerSample { server, heard_ms, lag, ..PeerSample::default() }
         };
-        let page = Sample::of_page(at_us, status.server, page);
-        // Other systems have no metrics with our names.
-        let peers = page.peers.filter(|peers| !peers.is_empty());
-        let peers = peers.or_else(|| Some(status.peers.into_iter().map(peer).collect()));
+        // The status has names where a page has only IDs.
+        let peers = page.peers.filter(|peers| !peers.is_empty() && page.member_id.is_none());
         Sample {
+            at_us,
+            server: status.server,
+            reachable: true,
             role: Some(status.role),
             term: Some(status.term),
             leader: status.leader,
@@ -162,88 +165,80 @@ impl Sample {
             fsync_p99_us: Some(status.fsync_p99_us),
             uptime_ms: Some(status.uptime_ms),
             voters: Some(voters),
-            peers,
+            peers: peers.or_else(|| Some(status.peers.into_iter().map(peer).collect())),
             ..page
         }
     }
 
-    /// Creates a sample from metrics alone.
-    pub fn of_page(at_us: u64, server: String, page: &str) -> Sample {
-        let page = &Page::new(page);
-        let own = |name: &str| page.value(&format!("raftlab_{name}"));
-        let of_type = |name: &'static str, kind: &'static str| {
-            page.values(name)
-                .find(|(labels, _)| labels.get("type") == Some(kind))
-                .map(|(_, value)| count(value))
-        };
-        let role = page.values("raftlab_role").find(|(_, value)| *value > 0.0);
-        let votes = |result: &'static str| {
-            let of_kind = |(labels, _): &(super::metrics::Labels<'_>, f64)| {
-                labels.get("kind") == Some("vote") && labels.get("result") == Some(result)
-            };
-            page.values("raftlab_votes_total").find(of_kind).map(|(_, value)| count(value))
-        };
-        let members = page
-            .values("raftlab_member")
-            .filter(|(labels, _)| labels.get("standing") == Some("voter"))
-            .filter_map(|(labels, _)| labels.get("server").map(str::to_string));
-        let ms = |name: &str| own(name).map(|seconds| count(seconds * 1000.0));
-        let fsync = |share| {
-            let bound = page.quantile("raftlab_wal_fsync_duration_seconds_bucket", share)?;
-            Some(count(bound * 1e6))
-        };
-        let peers = peers(page);
-        Sample {
+    /// Creates a sample from the metrics of any [`System`]. `None` if they are not those of a Raft server.
+    pub fn of_page(at_us: u64, server: &str, page: Page<'_>) -> Option<Sample> {
+        let (system, page) = &System::recognize(page)?;
+        let any = |names: &[&str]| names.iter().find_map(|name| page.value(name, &[]));
+        let number = |name: &str| any(&[name]).map(count);
+        let ms = |name: &str| any(&[name]).map(|seconds| count(seconds * 1e3));
+        let labelled = |name: &str, labels: &[(&str, &str)]| page.value(name, labels).map(count);
+        let applied =
+            any(&["proposals_applied_total", "applied_index", "appliedIndex", "storage_stats_applied_index"]);
+        let contact_ms = page.value("leader_lastContact", &[("quantile", "0.99")]);
+        let received = page.values("messages_received_total").map(|(_, value)| value).reduce(|a, b| a + b);
+        let started_ms = ms("process_start_time_seconds");
+        let sample = Sample {
             at_us,
-            server,
+            server: server.to_string(),
             reachable: true,
-            role: role.and_then(|(labels, _)| labels.get("role")?.parse().ok()),
-            term: own("term").map(count),
-            leader: None,
-            commit: own("proposals_committed_total").map(count),
-            applied: own("proposals_applied_total").map(count),
-            last: own("log_last_index").map(count),
-            base: own("log_base_index").map(count),
-            pending: own("proposals_pending").map(count),
-            rejected: own("requests_refused_total").map(count),
-            fsync_p50_us: fsync(0.5),
-            fsync_p99_us: fsync(0.99),
-            quorum_age_s: own("quorum_ack_age_seconds").filter(|age| *age >= 0.0),
-            max_lag: Some(peers.iter().filter_map(|peer| peer.lag).max().unwrap_or(0)),
-            cpu_seconds: Some(own("process_cpu_seconds").unwrap_or(0.0)),
-            rss_bytes: Some(own("process_resident_memory_bytes").map_or(0, count)),
-            config_index: own("config_index").map(count),
-            voters: Some(members.collect()),
-            uptime_ms: ms("uptime_seconds"),
+            system: Some(*system),
+            role: role(page),
+            term: number("term"),
+            commit: number("proposals_committed_total").or(applied.map(count)),
+            applied: applied.map(count),
+            last: any(&["log_last_index", "last_index", "lastIndex"]).map(count),
+            base: number("log_base_index"),
+            pending: number("proposals_pending"),
+            rejected: number("requests_refused_total"),
+            quorum_age_s: any(&["quorum_ack_age_seconds"])
+                .or(contact_ms.map(|ms| ms / 1e3))
+                .filter(|s| *s >= 0.0),
+            cpu_seconds: any(&["process_cpu_seconds", "process_cpu_seconds_total"]),
+            rss_bytes: number("process_resident_memory_bytes"),
+            config_index: number("config_index"),
+            voters: number("config_index").map(|_| voters(page)),
+            uptime_ms: ms("uptime_seconds").or(started_ms.map(|start| (at_us / 1000).saturating_sub(start))),
             timers_ms: ms("timers_clock_seconds"),
             heartbeat_ms: ms("heartbeat_interval_seconds"),
             election_ms: ms("election_timeout_seconds"),
-            pre_vote: own("pre_vote").map(|on| on > 0.0),
-            check_quorum: own("check_quorum").map(|on| on > 0.0),
-            leader_changes: own("leader_changes_seen_total").map(count),
-            fsyncs: fsyncs(page, "count").map(count),
-            fsync_sum_us: fsyncs(page, "sum").map(|seconds| count(seconds * 1e6)),
-            slow_fsyncs: slow_fsyncs(page),
-            votes_asked: of_type("raftlab_messages_sent_total", "request_vote"),
-            votes_granted: votes("granted"),
-            votes_refused: votes("refused"),
-            handovers: of_type("raftlab_messages_received_total", "timeout_now"),
-            received: Some(
-                page.values("raftlab_messages_received_total").map(|(_, value)| count(value)).sum(),
-            ),
-            overflowed: page
-                .values("raftlab_datagrams_dropped_total")
-                .find(|(labels, _)| labels.get("reason") == Some("overflow"))
-                .map(|(_, value)| count(value)),
-            peers: Some(peers),
-            ..Sample::default()
-        }
+            pre_vote: number("pre_vote").map(|on| on > 0),
+            check_quorum: number("check_quorum").map(|on| on > 0),
+            leader_changes: number("leader_changes_seen_total"),
+            slow_applies: number("slow_apply_total"),
+            late_heartbeats: number("heartbeat_send_failures_total"),
+            member_id: page.values("id").find_map(|(labels, _)| labels.get("server_id")).map(str::to_string),
+            votes_asked: labelled("messages_sent_total", &[("type", "request_vote")])
+                .or(number("state_candidate")),
+            votes_granted: labelled("votes_total", &[("kind", "vote"), ("result", "granted")]),
+            votes_refused: labelled("votes_total", &[("kind", "vote"), ("result", "refused")]),
+            handovers: labelled("messages_received_total", &[("type", "timeout_now")]),
+            received: received.map(count).or(number("leader_lastContact_count")),
+            appends: number("rpc_appendEntries_count"),
+            overflowed: labelled("datagrams_dropped_total", &[("reason", "overflow")]),
+            peers: Some(peers(page)),
+            ..disk(page)
+        };
+        (sample.role.is_some() || !system.profile().reports_role).then_some(sample)
     }
 
     /// Returns the time since the leader's last contact with a majority, in microseconds.
-    #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "an age is at least 0")]
     pub fn quorum_age_us(&self) -> Option<u64> {
-        self.quorum_age_s.map(|seconds| (seconds.max(0.0) * 1e6).round() as u64)
+        self.quorum_age_s.map(|seconds| count(seconds * 1e6))
+    }
+
+    /// Returns whether the server is the leader, by its own account.
+    pub fn is_leader(&self) -> bool {
+        self.role == Some(Role::Leader)
+    }
+
+    /// Returns the time since the last message from another server, in milliseconds.
+    pub fn heard_ms(&self, server: &str) -> Option<u64> {
+        self.peer(server)?.heard_ms
     }
 
     /// Returns the state of another server, as far as this one knows.
@@ -252,18 +247,46 @@ impl Sample {
     }
 }
 
-/// Returns the `count` or the `sum` of fsync latencies. A run on etcd has etcd's metrics.
-fn fsyncs(page: &Page<'_>, part: &str) -> Option<f64> {
-    let names = ["raftlab_wal", "etcd_disk_wal"];
-    names.iter().find_map(|wal| page.value(&format!("{wal}_fsync_duration_seconds_{part}")))
+/// Reads the role. The metrics of hashicorp/raft show at most whether a server leads.
+fn role(page: &Page<'_>) -> Option<Role> {
+    let is_set = |name: &str| page.value(name, &[]).map(|value| value > 0.0);
+    let is_leader = ["is_leader", "consul_server_isLeader", "vault_core_active"].into_iter().find_map(is_set);
+    match (is_leader, is_set("has_leader")) {
+        _ if is_set("role").is_some() => {
+            page.values("role").find(|(_, on)| *on > 0.0)?.0.get("role")?.parse().ok()
+        }
+        (Some(true), _) => Some(Role::Leader),
+        (Some(false), Some(true)) => Some(Role::Follower),
+        // etcd's metrics show no candidates. A server without a leader is about to start an election, or in one.
+        (Some(false), Some(false)) => Some(Role::PreCandidate),
+        _ => None,
+    }
 }
 
-/// Returns the number of etcd's fsyncs that took longer than 128 ms.
-pub fn slow_fsyncs(page: &Page<'_>) -> Option<u64> {
-    let all = page.value("etcd_disk_wal_fsync_duration_seconds_count")?;
-    let mut buckets = page.values("etcd_disk_wal_fsync_duration_seconds_bucket");
-    let (_, fast) = buckets.find(|(labels, _)| labels.get("le") == Some("0.128"))?;
-    Some(count(all - fast))
+/// Reads the metrics about fsyncs.
+fn disk(page: &Page<'_>) -> Sample {
+    let wal = |part: &str| page.value(&format!("wal_fsync_duration_seconds_{part}"), &[]);
+    // hashicorp/raft measures in milliseconds. Its older versions measure separately for each role.
+    let store = |part: &str| {
+        let of = |name: &str| page.value(&format!("{name}_{part}"), &[]);
+        let by_role = ["leader_dispatchLog", "rpc_appendEntries_storeLogs"].into_iter().filter_map(of);
+        of("boltdb_storeLogs").or(by_role.reduce(|a, b| a + b))
+    };
+    let buckets = "wal_fsync_duration_seconds_bucket";
+    let fast = page.value(buckets, &[("le", "0.128")]);
+    Sample {
+        fsyncs: wal("count").or_else(|| store("count")).map(count),
+        fsync_sum_us: wal("sum").map(|s| s * 1e6).or_else(|| Some(store("sum")? * 1e3)).map(count),
+        fsync_p50_us: page.quantile(buckets, 0.5).map(|seconds| count(seconds * 1e6)),
+        fsync_p99_us: page.quantile(buckets, 0.99).map(|seconds| count(seconds * 1e6)),
+        slow_fsyncs: wal("count").zip(fast).map(|(all, fast)| count(all - fast)),
+        ..Sample::default()
+    }
+}
+
+fn voters(page: &Page<'_>) -> Vec<String> {
+    let voters = page.values("member").filter(|(labels, _)| labels.get("standing") == Some("voter"));
+    voters.filter_map(|(labels, _)| labels.get("server").map(str::to_string)).collect()
 }
 
 /// Reads the metrics about each peer.
@@ -271,21 +294,16 @@ fn peers(page: &Page<'_>) -> Vec<PeerSample> {
     let mut peers = BTreeMap::<&str, PeerSample>::new();
     let mut take = |name: &'static str, put: fn(&mut PeerSample, f64)| {
         for (labels, value) in page.values(name) {
-            if let Some(to) = labels.get("to") {
-                put(peers.entry(to).or_default(), value);
+            if let Some(peer) = labels.get("to").or_else(|| labels.get("Remote")) {
+                put(peers.entry(peer).or_default(), value);
             }
         }
     };
-    take("raftlab_peer_heard_age_seconds", |peer, age| peer.heard_ms = Some(count(age * 1000.0)));
-    take("raftlab_peer_round_trip_time_seconds", |peer, time| peer.round_trip_us = Some(count(time * 1e6)));
-    take("raftlab_peer_match_lag", |peer, lag| peer.lag = Some(count(lag)));
-    take("raftlab_peer_datagrams_missing_total", |peer, missing| peer.missing = count(missing));
-    take("raftlab_peer_restarts_seen_total", |peer, restarts| peer.restarts = count(restarts));
+    take("peer_heard_age_seconds", |peer, age| peer.heard_ms = Some(count(age * 1000.0)));
+    take("peer_round_trip_time_seconds", |peer, time| peer.round_trip_us = Some(count(time * 1e6)));
+    take("peer_match_lag", |peer, lag| peer.lag = Some(count(lag)));
+    take("peer_datagrams_missing_total", |peer, missing| peer.missing = count(missing));
+    take("peer_restarts_seen_total", |peer, restarts| peer.restarts = count(restarts));
+    take("active_peers", |peer, active| peer.is_connected = Some(active > 0.0));
     peers.into_iter().map(|(server, peer)| PeerSample { server: server.to_string(), ..peer }).collect()
-}
-
-/// Converts the value of a counter.
-#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a count that is at least 0")]
-pub fn count(value: f64) -> u64 {
-    value.max(0.0).round() as u64
 }

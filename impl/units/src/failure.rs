@@ -84,3 +84,10 @@ impl fmt::Display for Failure {
 }
 
 impl std::error::Error for Failure {}
+
+/// Converts an error that names its path itself, as those of `fs-err` do.
+impl From<std::io::Error> for Failure {
+    fn from(error: std::io::Error) -> Failure {
+        Failure::io(error.to_string())
+    }
+}

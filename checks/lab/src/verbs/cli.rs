@@ -15,7 +15,6 @@ use crate::cluster::processes::etcd::Etcd;
 use crate::cluster::processes::hashicorp::Hashicorp;
 use crate::cluster::processes::node::Node;
 use crate::cluster::simulated::Simulator;
-use crate::diagnose::alerts;
 
 /// Arguments of `raftlab up`.
 #[derive(Clone, Debug, Args)]
@@ -181,7 +180,7 @@ pub struct DiagnoseArgs {
     #[arg(long = "for", value_name = "TIME", default_value = "5s", value_parser = raftlab_units::duration)]
     pub lasts: Duration,
     /// Print Prometheus alerts for the same causes instead
-    #[arg(long, value_name = "SYSTEM", value_parser = alerts::SYSTEMS, conflicts_with = "what")]
+    #[arg(long, value_name = "SYSTEM", value_parser = raftlab_diagnose::SYSTEMS_WITH_ALERTS, conflicts_with = "what")]
     pub alerts: Option<String>,
 }
 

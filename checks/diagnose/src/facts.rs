@@ -1,0 +1,302 @@
+//! Facts about an incident, derived once from the input. The evidence for and against each cause comes from them.
+
+pub mod clocks;
+pub mod disk;
+pub mod leaders;
+pub mod members;
+pub mod network;
+pub mod replication;
+pub mod server;
+
+use raftlab_observe::roles::{self, Leadership};
+use raftlab_observe::{Sample, Second, Span, System};
+use raftlab_units::format::seconds;
+
+use self::disk::Disk;
+use self::leaders::{Change, Deposed, Reason};
+use self::replication::Backlog;
+use self::server::Server;
+use crate::input::logs::{LogLine, Meaning};
+use crate::input::{Input, Terms};
+
+/// Heartbeat interval, in microseconds, if the servers do not report theirs.
+const HEARTBEAT_US: u64 = 100_000;
+/// Election timeout, in microseconds, if the servers do not report theirs.
+const ELECTION_US: u64 = 1_000_000;
+
+/// Facts about a cluster during the observed time.
+#[derive(Debug, Default)]
+pub struct Facts {
+    /// Interval from the first scrape to the last, or that of the logs if no server was scraped.
+    pub span: Span,
+    pub system: System,
+    pub terms: Terms,
+    /// True if the samples show each server's voters, and when it last heard its peers. Otherwise the state of the
+    /// network has to be inferred from elections.
+    pub sees_peers: bool,
+    pub servers: Vec<Server>,
+    /// Heartbeat interval of the servers, in microseconds.
+    pub heartbeat_us: u64,
+    /// Minimum election timeout of the servers, in microseconds.
+    pub election_us: u64,
+    /// All leaderships, ordered by start.
+    pub leaderships: Vec<Leadership>,
+    /// Changes from one leader to the next, planned or not, ordered by term.
+    pub changes: Vec<Change>,
+    /// Periods without a leader, after the first leader was elected. Periods shorter than a heartbeat interval are left
+    /// out. Without any leader, the whole observed time.
+    pub leaderless: Vec<Span>,
+    /// Healthy leaders that were deposed by a higher term.
+    pub deposed: Vec<Deposed>,
+    /// Writes that waited although nothing was broken.
+    pub backlog: Option<Backlog>,
+    /// Lines of logs that are evidence, ordered by time.
+    pub lines: Vec<LogLine>,
+    /// Results of the clients' operations, one entry per second. Empty if they were not measured.
+    pub load: Vec<Second>,
+}
+
+/// Data that the evidence about a cause comes from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Data {
+    /// Metrics of the servers, including the leader.
+    Metrics,
+    /// Metrics or logs of a server while it was the leader.
+    Leader,
+    /// Voters of a leader.
+    Voters,
+    /// Number and total duration of fsyncs, from at least two scrapes.
+    Fsyncs,
+    /// Round-trip times and lost datagrams, or elections from which to infer them.
+    Links,
+    /// Waiting and rejected requests.
+    Queues,
+    /// Readings of the servers' clocks.
+    Clocks,
+    /// Heartbeat interval and election timeout.
+    Timeouts,
+    /// Logs that name clusters.
+    Logs,
+}
+
+impl Facts {
+    /// Derives the facts from the input. Each step builds on those before it.
+    pub fn of(input: &Input) -> Facts {
+        let reported_us = |read: fn(&Sample) -> Option<u64>| {
+            input.samples.iter().filter_map(read).max().filter(|ms| *ms > 0).map(|ms| ms * 1000)
+        };
+        let scraped = Span::around(input.samples.iter().map(|sample| sample.at_us));
+        let logged = Span::around(input.role_changes.iter().map(|change| change.at_us));
+        let mut facts = Facts {
+            span: scraped.or(logged).unwrap_or_default(),
+            system: input.system,
+            terms: input.terms,
+            sees_peers: input.samples.iter().any(|sample| sample.voters.is_some()),
+            servers: input.servers().into_iter().map(|name| Server::of(name, input)).collect(),
+            heartbeat_us: reported_us(|sample| sample.heartbeat_ms).unwrap_or(HEARTBEAT_US),
+            election_us: reported_us(|sample| sample.election_ms).unwrap_or(ELECTION_US),
+            lines: input.lines.clone(),
+            load: input.load.clone(),
+            ..Facts::default()
+        };
+        facts.update(server::frozen, |server, frozen| server.silences.extend(frozen));
+        facts.update(network::unheard, Server::was_isolated_not_silent);
+        facts.leaderships = leaders::leaderships(&facts);
+        facts.changes = leaders::changes(&facts);
+        facts.leaderless = leaders::leaderless(&facts);
+        // Ignore short gaps: every change of leader has a moment without one.
+        facts.leaderless.retain(|gap| gap.us() >= facts.heartbeat_us || *gap == facts.span);
+        facts.deposed =
+            facts.leaderships.iter().filter_map(|leader| leaders::deposed(&facts, leader)).collect();
+        facts.update(Disk::of, |server, disk| server.disk = disk);
+        facts.update(network::isolations, |server, found| server.isolations.extend(found));
+        facts.update(replication::lags, |server, lags| server.lags = lags);
+        facts.backlog = replication::backlog(&facts).filter(|_| !facts.sees_clients());
+        facts
+    }
+
+    /// Derives something for each server from the facts so far, and then stores it there.
+    fn update<T>(&mut self, derive: fn(&Facts, &Server) -> T, store: fn(&mut Server, T)) {
+        let derived: Vec<T> = self.servers.iter().map(|server| derive(self, server)).collect();
+        self.servers.iter_mut().zip(derived).for_each(|(server, value)| store(server, value));
+    }
+
+    /// Returns the data without which a cluster cannot be called healthy, if it is missing.
+    pub fn unseen(&self) -> Option<&'static str> {
+        if self.answers().next().is_none() {
+            Some("metrics")
+        } else if !self.sees_peers && self.servers.iter().all(|server| server.pairs().next().is_none()) {
+            // Counters say nothing until they are compared.
+            Some("metrics of a second moment")
+        } else {
+            // A follower's metrics show that there is a leader, but not whether that leader is healthy.
+            (self.leaderships.is_empty() && self.leaderless.is_empty()).then_some("the leader's metrics")
+        }
+    }
+
+    /// Returns the name of this data, if it is missing.
+    pub fn lacks(&self, data: Data) -> Option<&'static str> {
+        let has = |read: fn(&Sample) -> Option<u64>| self.answers().any(|sample| read(sample).is_some());
+        let has_trips = has(|sample| sample.peers.iter().flatten().find_map(|peer| peer.round_trip_us));
+        let has_queues =
+            has(|sample| sample.rejected) || !self.sees_clients() && has(|sample| sample.pending);
+        let has_logs = self.terms == Terms::Logged || self.terms == Terms::Counted && !self.lines.is_empty();
+        let (is_there, name) = match data {
+            Data::Metrics => (true, ""),
+            Data::Leader => (!self.leaderships.is_empty(), "a period with a leader"),
+            Data::Voters => (self.sees_peers && !self.leaderships.is_empty(), "the voters of a leader"),
+            Data::Fsyncs => (
+                self.servers.iter().any(|server| server.disk.is_measured),
+                "the number and duration of fsyncs",
+            ),
+            Data::Links => (!self.sees_peers || has_trips, "round-trip times and lost datagrams"),
+            Data::Queues => (has_queues, "pending and rejected requests"),
+            Data::Clocks => (has(|sample| sample.timers_ms), "the servers' clocks"),
+            Data::Timeouts => (has(|sample| sample.election_ms), "the servers' timeouts"),
+            Data::Logs => return (!has_logs).then_some("logs that name clusters"),
+        };
+        self.unseen().or((!is_there).then_some(name))
+    }
+
+    /// Returns whether the clients' results are known. Without them, a problem that is over may have done harm.
+    pub fn sees_clients(&self) -> bool {
+        !self.load.is_empty()
+    }
+
+    /// Returns whether any server was scraped, with or without an answer.
+    pub fn has_scrapes(&self) -> bool {
+        self.servers.iter().any(|server| !server.samples.is_empty())
+    }
+
+    /// Returns the answers of all servers.
+    pub fn answers(&self) -> impl Iterator<Item = &Sample> {
+        self.servers.iter().flat_map(Server::answers)
+    }
+
+    /// Returns the lines of logs with this meaning.
+    pub fn lines(&self, meaning: Meaning) -> impl Iterator<Item = &LogLine> {
+        self.lines.iter().filter(move |line| line.meaning == meaning)
+    }
+
+    pub fn server(&self, name: &str) -> Option<&Server> {
+        self.servers.iter().find(|server| server.name == name)
+    }
+
+    /// Returns all servers except one.
+    pub fn others<'a>(&'a self, server: &'a Server) -> impl Iterator<Item = &'a Server> {
+        self.servers.iter().filter(move |other| other.name != server.name)
+    }
+
+    /// Returns what `read` selects of each server, together with that server.
+    pub fn each<'a, T: 'a>(
+        &'a self,
+        read: fn(&Server) -> &Vec<T>,
+    ) -> impl Iterator<Item = (&'a Server, &'a T)> {
+        self.servers.iter().flat_map(move |server| read(server).iter().map(move |item| (server, item)))
+    }
+
+    /// Returns the leader at a moment.
+    pub fn leader_at(&self, at_us: u64) -> Option<&Server> {
+        self.server(&roles::leader_at(&self.leaderships, at_us)?.server)
+    }
+
+    /// Returns the unplanned changes of leadership, each with the old leader.
+    pub fn losses(&self) -> impl Iterator<Item = (&Server, &Change)> {
+        let losses = self.changes.iter().filter(|change| change.reason == Reason::Lost);
+        losses.filter_map(|change| Some((self.server(&change.from.server)?, change)))
+    }
+
+    /// Returns the changes in which one server lost leadership.
+    pub fn losses_of(&self, server: &Server) -> impl Iterator<Item = &Change> {
+        self.losses().filter(|(leader, _)| leader.name == server.name).map(|(_, change)| change)
+    }
+
+    /// Counts the seconds without a successful operation. A second counts if more than half of it is in `span`.
+    pub fn idle_in(&self, span: Span) -> usize {
+        let idle = self.load.iter().filter(|second| second.done == 0);
+        idle.filter(|second| Span::before(second.at_us, 1_000_000).overlap(span).us() > 500_000).count()
+    }
+
+    /// Returns the names of the voters at a moment, according to the last leader until then.
+    pub fn voters_at(&self, at_us: u64) -> Vec<&str> {
+        let leader = self.leaderships.iter().rfind(|leader| leader.span.from_us <= at_us);
+        let reported =
+            leader.and_then(|leader| self.server(&leader.server)?.last_answer(at_us)?.voters.as_ref());
+        if let Some(voters) = reported.filter(|voters| !voters.is_empty()) {
+            return voters.iter().map(String::as_str).collect();
+        }
+        // If only one server was scraped, its peers are the others.
+        let last = self.answers().last().filter(|_| self.servers.len() == 1);
+        let peers =
+            last.into_iter().flat_map(|sample| sample.peers.iter().flatten()).map(|peer| &*peer.server);
+        self.servers.iter().map(|server| &*server.name).chain(peers).collect()
+    }
+
+    /// Returns the number of servers that are a majority of the voters at the end of the observed time.
+    pub fn majority(&self) -> usize {
+        self.voters_at(self.span.until_us).len() / 2 + 1
+    }
+
+    /// Returns whether a period goes on until the end of the observed time.
+    pub fn is_ongoing(&self, span: Span) -> bool {
+        span.until_us + self.election_us / 2 >= self.span.until_us
+    }
+
+    /// Returns whether a silence means that a voter is down. A server that is joining, or was removed, need not answer.
+    pub fn is_down(&self, server: &Server, silence: Span) -> bool {
+        let is_voter = self.voters_at(self.span.until_us).contains(&server.name.as_str());
+        is_voter && self.is_ongoing(silence) && silence.us() > self.election_us
+    }
+
+    /// Formats a moment as the time since the first scrape.
+    pub fn time(&self, at_us: u64) -> String {
+        seconds(at_us.saturating_sub(self.span.from_us))
+    }
+
+    /// Formats a period as `from 1.00 s to 2.00 s`, or `from 1.00 s to the end`.
+    pub fn period(&self, span: Span) -> String {
+        let end = if self.is_ongoing(span) { "the end".into() } else { self.time(span.until_us) };
+        format!("from {} to {end}", self.time(span.from_us))
+    }
+
+    /// Formats a leader as `n1 (term 3)`, or `n1` if terms are not known.
+    pub fn leader(&self, Leadership { server, term, .. }: &Leadership) -> String {
+        if self.terms == Terms::Counted { server.clone() } else { format!("{server} (term {term})") }
+    }
+}
+
+/// Splits a sequence at each `None`, and returns the runs of values in between.
+pub fn runs<T>(items: impl Iterator<Item = Option<T>>) -> Vec<Vec<T>> {
+    let mut runs = vec![Vec::new()];
+    for item in items {
+        match (item, runs.last_mut()) {
+            (Some(item), Some(run)) => run.push(item),
+            _ => runs.push(Vec::new()),
+        }
+    }
+    runs.into_iter().filter(|run| !run.is_empty()).collect()
+}
+
+/// Groups values by their keys, in the order in which they first appear. Repeated values are left out.
+pub fn grouped<K: PartialEq, V: PartialEq>(pairs: impl Iterator<Item = (K, V)>) -> Vec<(K, Vec<V>)> {
+    let mut groups: Vec<(K, Vec<V>)> = Vec::new();
+    for (key, value) in pairs {
+        match groups.iter_mut().find(|(known, _)| *known == key) {
+            Some((_, values)) if values.contains(&value) => {}
+            Some((_, values)) => values.push(value),
+            None => groups.push((key, vec![value])),
+        }
+    }
+    groups
+}
+
+pub fn median(values: impl Iterator<Item = u64>) -> Option<u64> {
+    let mut values: Vec<u64> = values.collect();
+    values.sort_unstable();
+    values.get(values.len() / 2).copied()
+}
+
+/// Formats items as `a, b, c`.
+pub fn listed(items: impl IntoIterator<Item = impl ToString>) -> String {
+    items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(", ")
+}

@@ -1,0 +1,169 @@
+//! Impact of an incident, and observations without impact. Without any impact the cluster is healthy, and no cause is named.
+//!
+//! A problem that goes on counts as impact. Whether one that is over did harm, the clients' results show. Without them it
+//! counts if it was long.
+
+use raftlab_observe::Span;
+use raftlab_units::format::duration;
+
+use crate::causes::silent;
+use crate::facts::leaders::Reason;
+use crate::facts::{Facts, clocks, disk, listed, members};
+use crate::input::logs::{LogLine, Meaning};
+
+/// Minimum number of seconds with slow operations that counts as impact. A single one may be noise.
+const SLOW_SECONDS_MIN: usize = 2;
+
+/// Clock drift that leases tolerate, as a fraction of the correct speed.
+const DRIFT: f64 = 0.1;
+
+/// Everything unusual that was observed.
+#[derive(Debug, Default)]
+pub struct Impact {
+    /// Observations with an impact on users or operators.
+    pub impact: Vec<String>,
+    /// The other observations.
+    pub notes: Vec<String>,
+}
+
+impl Impact {
+    pub fn of(facts: &Facts) -> Impact {
+        let mut impact = Impact::default();
+        impact.leaders(facts);
+        impact.clients(facts);
+        impact.servers(facts);
+        impact.disks(facts);
+        impact.safety(facts);
+        impact.logs(facts);
+        impact
+    }
+
+    fn add(&mut self, is_impact: bool, text: String) {
+        if is_impact { &mut self.impact } else { &mut self.notes }.push(text);
+    }
+
+    fn leaders(&mut self, facts: &Facts) {
+        for change in &facts.changes {
+            let how = match change.reason {
+                Reason::Lost => "lost leadership",
+                Reason::Transferred => "transferred leadership",
+                Reason::Removed => "was removed",
+            };
+            let (from, to) = (facts.leader(&change.from), facts.leader(&change.to));
+            let (time, gap) = (facts.time(change.gap.from_us), duration(change.gap.us()));
+            self.add(
+                change.reason == Reason::Lost,
+                format!("{from} {how} at {time}; {to} was elected {gap} later"),
+            );
+        }
+        if facts.leaderships.is_empty() && facts.leaderless == [facts.span] {
+            return self.impact.push("there was never a leader".into());
+        }
+        // A past gap between two known leaders is part of the change of leadership.
+        let gaps =
+            facts.leaderless.iter().filter(|gap| facts.is_ongoing(**gap) || facts.leaderships.is_empty());
+        let gaps = gaps.filter(|gap| gap.us() > facts.election_us);
+        self.impact.extend(gaps.map(|gap| format!("no leader {}", facts.period(*gap))));
+    }
+
+    fn clients(&mut self, facts: &Facts) {
+        let (all, heartbeat) = (facts.load.len(), duration(facts.heartbeat_us));
+        let failed: u64 = facts.load.iter().map(|second| second.failed).sum();
+        let unknown: u64 = facts.load.iter().map(|second| second.unknown).sum();
+        let idle = facts.load.iter().filter(|second| second.done == 0).count();
+        let slow =
+            facts.load.iter().filter(|second| second.done > 0 && second.p50_us >= facts.heartbeat_us).count();
+        let lines = [
+            (failed + unknown > 0, format!("{failed} operations failed, {unknown} have an unknown outcome")),
+            (idle > 0, format!("no successful operation in {idle} of {all} seconds")),
+            (
+                slow >= SLOW_SECONDS_MIN,
+                format!("median latency above {heartbeat} in {slow} of {all} seconds"),
+            ),
+        ];
+        self.impact
+            .extend(lines.iter().filter(|(is_so, _)| *is_so).map(|(_, line)| format!("clients: {line}")));
+        self.impact.extend(
+            facts.backlog.iter().map(|backlog| format!("a write took about {}", duration(backlog.wait_us))),
+        );
+    }
+
+    fn servers(&mut self, facts: &Facts) {
+        let is_risk =
+            |span: Span, least_us| !facts.sees_clients() && !facts.is_ongoing(span) && span.us() >= least_us;
+        for (server, silence) in facts.each(|server| &server.silences) {
+            let is_impact =
+                facts.is_down(server, silence.span) || is_risk(silence.span, facts.election_us * 3 / 2);
+            self.add(is_impact, silent(facts, server, silence));
+        }
+        for (server, isolation) in facts.each(|server| &server.isolations) {
+            let is_impact =
+                facts.is_ongoing(isolation.span) || is_risk(isolation.span, facts.election_us * 2);
+            self.add(is_impact, format!("{server} was isolated {}", facts.period(isolation.span)));
+        }
+        for (server, lag) in facts.each(|server| &server.lags) {
+            let (behind, entries) = (duration(lag.behind_us), lag.entries);
+            self.add(
+                !facts.sees_clients(),
+                format!("{server} was up to {behind} and {entries} entries behind the leader"),
+            );
+        }
+    }
+
+    fn disks(&mut self, facts: &Facts) {
+        for (server, stall) in facts.each(|server| &server.disk.stalls) {
+            self.add(
+                facts.is_ongoing(*stall),
+                format!("{server}: no fsync returned {}", facts.period(*stall)),
+            );
+        }
+        for server in &facts.servers {
+            let Some(slow) = server.disk.slowest() else { continue };
+            self.add(
+                !facts.sees_clients(),
+                format!("{server}: fsync took up to {}", duration(slow.fsync_us)),
+            );
+        }
+        // The disks of a majority may be slow at the same time, but too briefly to matter.
+        let brief = disk::slow_together(facts, |server| &server.disk.spikes);
+        let span =
+            Span::around(brief.iter().flat_map(|(_, spike)| [spike.span.from_us, spike.span.until_us]));
+        if let Some(span) = span.filter(|_| brief.iter().all(|(server, _)| server.disk.slow.is_empty())) {
+            let servers = listed(brief.iter().map(|(server, _)| server));
+            self.notes.push(format!("the disks of {servers} were briefly slow {}", facts.period(span)));
+        }
+    }
+
+    /// Adds what threatens consistency, even if no client has noticed.
+    fn safety(&mut self, facts: &Facts) {
+        if !members::conflicts(facts).is_empty() {
+            self.impact.push("servers have different voters at the same log index".into());
+        }
+        if !members::concurrent_leaders(facts).is_empty() {
+            self.impact.push("two leaders committed entries at the same time".into());
+        }
+        for server in &facts.servers {
+            if clocks::errors(server).iter().any(|error| error.is_jump || error.drift().abs() > DRIFT) {
+                self.impact.push(format!("{server}: the clock is off by more than leases tolerate"));
+            }
+        }
+    }
+
+    /// Adds the first grave line of the logs, and contradicts a log that blames a fast disk.
+    fn logs(&mut self, facts: &Facts) {
+        let is_grave = |line: &&LogLine| match line.meaning {
+            Meaning::OtherCluster | Meaning::Removed | Meaning::QueueFull => true,
+            Meaning::Shutdown | Meaning::Vote | Meaning::HigherTerm => false,
+            _ => !facts.has_scrapes(),
+        };
+        self.impact.extend(facts.lines.iter().find(is_grave).map(LogLine::to_string));
+        self.notes.extend(facts.lines(Meaning::BlamesDisk).find_map(|LogLine { server, place, .. }| {
+            let disk = Some(&facts.server(server)?.disk).filter(|disk| disk.spikes.is_empty() && disk.p99_us > 0)?;
+            let p99 = duration(disk.p99_us);
+            Some(format!(
+                "{place}: the log blames a slow disk. That is wrong: 99 % of its fsyncs took less than {p99}. The \
+                 process itself was late"
+            ))
+        }));
+    }
+}

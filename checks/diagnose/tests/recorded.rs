@@ -1,0 +1,120 @@
+//! Diagnoses of recorded runs of real processes over UDP. Unlike in simulated runs, disks are slow now and then, and a
+//! process whose core is paused still answers its scrapes.
+
+use std::fs;
+
+use raftlab_diagnose::{Diagnosis, Health, Input, MONITORING};
+use raftlab_node::event::EventKind;
+use raftlab_observe::{EventLine, Monitoring};
+
+use super::{assert_golden, diagnose, fixture, fresh};
+
+/// Returns the first named cause, and its servers.
+fn first(diagnosis: &Diagnosis) -> (&str, &[String]) {
+    assert_eq!(diagnosis.health, Health::Explained, "{diagnosis}");
+    let first = diagnosis.named().next().expect("a cause is named");
+    (first.cause.name, &first.evidence.servers)
+}
+
+fn diagnosed(run: &str) -> Diagnosis {
+    diagnose(&[&fixture("udp").join(run)])
+}
+
+/// Returns whether a cause is not named, and there is evidence against it.
+fn is_ruled_out(diagnosis: &Diagnosis, cause: &str) -> bool {
+    !diagnosis.named().any(|item| item.cause.name == cause)
+        && diagnosis.causes.iter().any(|item| item.cause.name == cause && !item.evidence.contra.is_empty())
+}
+
+#[test]
+fn a_stalled_disk_of_etcd() {
+    let diagnosis = diagnosed("etcd-stalled");
+    assert_eq!(first(&diagnosis), ("stalled-disk", &["n1".to_string()][..]));
+}
+
+#[test]
+fn an_isolated_leader_with_briefly_slow_disks() {
+    let diagnosis = diagnosed("isolate");
+    assert_golden(&diagnosis, "isolated-leader");
+    assert_eq!(first(&diagnosis), ("leader-cut-off", &["n1".to_string()][..]));
+    for other in ["slow-shared-storage", "slow-disk", "stalled-disk", "leader-died", "leader-paused"] {
+        assert!(is_ruled_out(&diagnosis, other), "{other}\n{diagnosis}");
+    }
+}
+
+#[test]
+fn a_paused_core_is_not_a_stalled_disk() {
+    let diagnosis = diagnosed("pause");
+    assert_eq!(first(&diagnosis), ("leader-paused", &["n1".to_string()][..]));
+    for other in ["stalled-disk", "leader-cut-off", "leader-died"] {
+        assert!(is_ruled_out(&diagnosis, other), "{other}\n{diagnosis}");
+    }
+}
+
+#[test]
+fn one_slow_disk_is_neither_shared_nor_stalled() {
+    let diagnosis = diagnosed("slow");
+    assert_eq!(first(&diagnosis), ("slow-disk", &["n1".to_string()][..]));
+    for other in ["slow-shared-storage", "stalled-disk", "leader-cut-off", "leader-paused"] {
+        assert!(is_ruled_out(&diagnosis, other), "{other}\n{diagnosis}");
+    }
+}
+
+#[test]
+fn lossy_links_do_not_isolate_a_server() {
+    let diagnosis = diagnosed("loss");
+    assert_eq!(first(&diagnosis).0, "bad-links", "{diagnosis}");
+    for other in ["leader-cut-off", "server-cut-off", "majority-lost", "stalled-disk"] {
+        assert!(is_ruled_out(&diagnosis, other), "{other}\n{diagnosis}");
+    }
+}
+
+#[test]
+fn a_leader_whose_followers_crashed_is_not_isolated() {
+    let diagnosis = diagnosed("majority");
+    assert_eq!(first(&diagnosis).0, "majority-lost", "{diagnosis}");
+    assert!(is_ruled_out(&diagnosis, "leader-cut-off"), "{diagnosis}");
+}
+
+fn monitoring(run: &str) -> Monitoring {
+    let text = fs::read_to_string(fixture("udp").join(run).join(MONITORING)).expect("a recording");
+    serde_json::from_str(&text).expect("JSON")
+}
+
+#[test]
+fn a_diagnosis_does_not_use_the_injected_faults() {
+    let (dir, mut monitoring) = (fresh("faults"), monitoring("pause"));
+    let mut fault = monitoring.events[0].clone();
+    fault.event.kind = EventKind::Fault { request: raftlab_node::chaos::ChaosRequest::Heal };
+    monitoring.events.push(fault);
+    fs::write(dir.join(MONITORING), serde_json::to_string(&monitoring).unwrap()).unwrap();
+    for name in ["record.jsonl", "report.json", "index.html"] {
+        fs::write(dir.join(name), "no JSON: {").unwrap();
+    }
+    let (with, without) = (diagnose(&[&dir]), diagnosed("pause"));
+    assert_eq!(serde_json::to_value(with).unwrap(), serde_json::to_value(without).unwrap());
+}
+
+#[test]
+fn a_panic_in_the_log_is_evidence_that_a_leader_died() {
+    // The leader of this run does not answer again.
+    let (dir, mut monitoring) = (fresh("panic"), monitoring("isolate"));
+    let successor = monitoring.samples.iter().find(|sample| sample.is_leader() && sample.server != "n1");
+    let end_us = successor.expect("a second leader").at_us - 1_000_000;
+    monitoring.events.retain(|line| line.event.server != "n1" || line.at_us < end_us);
+    for sample in
+        monitoring.samples.iter_mut().filter(|sample| sample.server == "n1" && sample.at_us > end_us)
+    {
+        *sample = raftlab_observe::Sample::silent(sample.at_us, "n1".into());
+    }
+    let score = || {
+        let diagnosis = Diagnosis::of(Input::recorded(monitoring.clone()).unwrap().with_logs(&dir));
+        assert_eq!(first(&diagnosis).0, "leader-died", "{diagnosis}");
+        diagnosis.causes[0].evidence.score()
+    };
+    let without = score();
+    let EventLine { mut event, .. } = monitoring.events[0].clone();
+    event.kind = EventKind::Panicked { message: "overflow".into() };
+    fs::write(dir.join("n1.log"), format!("any wording event={}\n", event.json())).unwrap();
+    assert_eq!(score(), without + raftlab_diagnose::evidence::STRONG);
+}

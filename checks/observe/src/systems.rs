@@ -1,0 +1,152 @@
+//! The table of systems. Everything else treats them alike, and asks only which data there is.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::metrics::Page;
+
+/// A Raft implementation whose metrics and logs can be read.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum System {
+    /// The servers of this project.
+    #[default]
+    Raftlab,
+    /// etcd.
+    Etcd,
+    /// Consul, or another program that embeds hashicorp/raft.
+    Consul,
+    /// Vault.
+    Vault,
+    /// Nomad.
+    Nomad,
+}
+
+/// A row of the table of systems.
+#[derive(Clone, Copy, Debug)]
+pub struct Profile {
+    /// Prefixes of the names of its metrics. Without them, systems have the same name for many values.
+    pub prefixes: &'static [&'static str],
+    /// Path of its metrics page.
+    pub metrics_path: &'static str,
+    /// Text with which a complete page ends.
+    pub page_end: &'static str,
+    /// Time between two scrapes of a running server. Large pages are scraped less often.
+    pub scrape_interval: Duration,
+    /// True if a server answers `/status`, which has more than its metrics.
+    pub has_status: bool,
+    /// True if the metrics show a server's role. Otherwise they count changes of role.
+    pub reports_role: bool,
+    /// Text that only the logs of this system contain.
+    pub log_mark: Option<&'static str>,
+    /// Its commands and settings, by the placeholders that stand for them in advice.
+    pub vocabulary: &'static [(&'static str, &'static str)],
+}
+
+const RAFTLAB: Profile = Profile {
+    prefixes: &["raftlab_"],
+    metrics_path: "/metrics",
+    page_end: "# EOF\n",
+    scrape_interval: Duration::from_millis(200),
+    has_status: true,
+    reports_role: true,
+    log_mark: None,
+    vocabulary: &[
+        ("{status}", "raftlab client endpoint status"),
+        ("{transfer}", "raftlab client move-leader"),
+        ("{remove}", "raftlab client member remove NAME"),
+        ("{wal-dir}", "--wal-dir"),
+        ("{election-timeout}", "--election-timeout"),
+        ("{pre-vote}", "--pre-vote=true"),
+        ("{join}", "--initial-cluster-state existing"),
+        ("{parallel-writes}", "--disk-io parallel"),
+        ("{read-index}", "--read-mode index"),
+    ],
+};
+
+const ETCD: Profile = Profile {
+    prefixes: &["etcd_server_", "etcd_disk_", "etcd_network_"],
+    page_end: "\n",
+    scrape_interval: Duration::from_secs(1),
+    has_status: false,
+    vocabulary: &[
+        ("{status}", "etcdctl endpoint status --cluster -w table"),
+        ("{transfer}", "etcdctl move-leader MEMBER_ID"),
+        ("{remove}", "etcdctl member remove MEMBER_ID"),
+        ("{wal-dir}", "--wal-dir"),
+        ("{election-timeout}", "--election-timeout"),
+        ("{pre-vote}", "--pre-vote=true, the default since 3.5"),
+        ("{join}", "--initial-cluster-state existing"),
+        ("{new-cluster}", "--force-new-cluster"),
+        ("{fsync-limit}", "10 ms (etcd's FAQ)"),
+    ],
+    ..RAFTLAB
+};
+
+const CONSUL: Profile = Profile {
+    prefixes: &["consul_raft_"],
+    metrics_path: "/v1/agent/metrics?format=prometheus",
+    reports_role: false,
+    log_mark: Some("agent.server"),
+    vocabulary: &[
+        ("{status}", "consul operator raft list-peers"),
+        ("{transfer}", "consul operator raft transfer-leader"),
+        ("{remove}", "consul operator raft remove-peer -id=ID"),
+    ],
+    ..ETCD
+};
+
+const VAULT: Profile = Profile {
+    prefixes: &["vault_raft_"],
+    metrics_path: "/v1/sys/metrics?format=prometheus",
+    log_mark: Some("storage.raft"),
+    vocabulary: &[
+        ("{status}", "vault operator raft list-peers"),
+        ("{transfer}", "vault operator step-down"),
+        ("{remove}", "vault operator raft remove-peer ID"),
+    ],
+    ..CONSUL
+};
+
+const NOMAD: Profile = Profile {
+    prefixes: &["nomad_raft_"],
+    metrics_path: "/v1/metrics?format=prometheus",
+    log_mark: Some("nomad"),
+    vocabulary: &[
+        ("{status}", "nomad operator raft list-peers"),
+        ("{transfer}", "nomad operator raft transfer-leadership -peer-id=ID"),
+        ("{remove}", "nomad operator raft remove-peer -peer-id=ID"),
+    ],
+    ..CONSUL
+};
+
+impl System {
+    /// All systems.
+    pub const ALL: [System; 5] =
+        [System::Raftlab, System::Etcd, System::Consul, System::Vault, System::Nomad];
+
+    /// Returns the system's row of the table.
+    pub fn profile(self) -> &'static Profile {
+        match self {
+            System::Raftlab => &RAFTLAB,
+            System::Etcd => &ETCD,
+            System::Consul => &CONSUL,
+            System::Vault => &VAULT,
+            System::Nomad => &NOMAD,
+        }
+    }
+
+    /// Finds the system that a page is from, and removes its prefixes. `None` if the page has no metrics about Raft.
+    pub fn recognize(page: Page<'_>) -> Option<(System, Page<'_>)> {
+        let is_there =
+            |system: &System| page.names().any(|name| name.starts_with(system.profile().prefixes[0]));
+        if let Some(system) = System::ALL.into_iter().find(is_there) {
+            return Some((system, page.without(system.profile().prefixes)));
+        }
+        // The metrics of hashicorp/raft start with the name of the program that embeds it.
+        let programs = page.names().filter_map(|name| Some(name.split_once("_raft_")?.0));
+        let prefix = format!("{}_raft_", programs.min_by_key(|program| program.len())?);
+        Some((System::Consul, page.without(&[&prefix])))
+    }
+}

@@ -32,9 +32,9 @@ if ! command -v etcd >/dev/null; then
     echo 'skipped: etcd is not installed (Debian: apt-get install etcd-server)'
     exit 0
 fi
-cargo build --release --quiet -p raftlab-server --bin node
+cargo build --release --quiet -p raftlab-server
 cargo build --release --quiet --manifest-path checks/bench/versus/Cargo.toml --target-dir target/versus
-node=target/release/node versus=target/versus/release/versus
+node=target/release/raftlab-server versus=target/versus/release/versus
 mkdir -p "$disk" "$(dirname "$out")"
 : >"$out"
 pids=()

@@ -29,11 +29,11 @@ mod server;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use raftlab_node::api::{Code, Consistency, KvRequest, MemberRequest, Members, SessionRequest};
+use raftlab_node::api::{Code, Consistency, KvRequest, MemberRequest, Members, Opened, SessionRequest};
+use raftlab_node::api::{Swapped, Value, Written};
 use raftlab_node::retry::Retry;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 
@@ -72,54 +72,9 @@ pub struct Client {
     options: Options,
     servers: Vec<Connection>,
     retry: Retry,
-    session: Option<Session>,
+    /// Open session, and the sequence number of its last command.
+    session: Option<(u64, u64)>,
     rng: ChaCha8Rng,
-}
-
-#[derive(Debug)]
-struct Session {
-    id: u64,
-    /// Sequence number of the next command.
-    next: u64,
-}
-
-/// Result of a write or a deletion.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-pub struct Written {
-    /// Index of the log entry that wrote or deleted the value.
-    pub revision: u64,
-    /// Tells whether the key had a value before.
-    pub existed: bool,
-    /// True if an earlier attempt already took effect, but its response was lost.
-    pub repeated: bool,
-}
-
-/// Result of a compare-and-swap.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-pub struct Swapped {
-    /// Tells whether the key had the expected value, so that the new one was written.
-    pub swapped: bool,
-    /// Index of the log entry that wrote the new value; 0 if none was written.
-    pub revision: u64,
-    /// Value that the key had instead of the expected one. `None` if the new value was written, or if the key had no
-    /// value.
-    pub value: Option<String>,
-    /// True if an earlier attempt already took effect, but its response was lost.
-    pub repeated: bool,
-}
-
-/// Result of a read.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-pub struct Value {
-    /// Value of the key, if it has one.
-    pub value: Option<String>,
-    /// Index of the log entry that wrote the value; 0 if there is none.
-    pub revision: u64,
-}
-
-#[derive(Deserialize)]
-struct Opened {
-    session: u64,
 }
 
 impl Default for Options {
@@ -161,10 +116,7 @@ impl Client {
     ///
     /// Returns an error if the value was not written, or the outcome is unknown.
     pub async fn put(&mut self, key: &str, value: &str) -> Result<Written, Failure> {
-        let make = |session, timeout_ms| {
-            let (key, value) = (key.to_string(), value.to_string());
-            KvRequest::Put { key, value, session, timeout_ms }
-        };
+        let make = |session, timeout_ms| KvRequest::Put { key: key.into(), value: value.into(), session, timeout_ms };
         self.command(make).await
     }
 
@@ -222,8 +174,7 @@ impl Client {
         let request =
             Request { attempt, ..Request::change(HttpRequest::post("/v1/members", request), false) };
         let answer = self.send(&request, self.deadline()).await?;
-        let server = self.server();
-        read(&answer, server).map_err(Failure::Unknown)
+        read(&answer, self.server()).map_err(Failure::Unknown)
     }
 
     /// Sends a request to another system's HTTP API, and returns the body of the response. A change is not retried if it
@@ -256,18 +207,6 @@ impl Client {
         let request = Request { body_bytes_max, attempt, ..Request::read(HttpRequest::get("/v1/snapshot")) };
         let bytes = self.send(&request, self.deadline()).await.map_err(Failure::into_reason)?;
         Ok(bytes.into())
-    }
-
-    /// Opens a session, if commands use one and none is open. Without this call, the first command opens it.
-    ///
-    /// # Errors
-    ///
-    /// Returns an error if no session could be opened.
-    pub async fn open(&mut self) -> Result<(), Reason> {
-        if self.options.in_session && self.session.is_none() {
-            self.open_until(self.deadline()).await?;
-        }
-        Ok(())
     }
 
     /// Sends a command, in the session if the client uses one.
@@ -305,22 +244,15 @@ impl Client {
         if !self.options.in_session {
             return Ok(None);
         }
-        if self.session.is_none() {
-            self.open_until(deadline).await?;
-        }
-        let Some(Session { id, next }) = &mut self.session else { return Ok(None) };
-        let sequence = *next;
-        *next += 1;
-        Ok(Some(SessionRequest { id: *id, sequence, unanswered: sequence }))
-    }
-
-    /// Opens a session. This can be retried like a read, because a session whose response was lost is never used.
-    async fn open_until(&mut self, deadline: Instant) -> Result<(), Reason> {
-        let request = KvRequest::Open { timeout_ms: self.attempt_ms() };
-        let Opened { session } =
-            self.read(&Request::read(HttpRequest::post("/v1/kv", &request)), deadline).await?;
-        self.session = Some(Session { id: session, next: 1 });
-        Ok(())
+        let (id, sequence) = if let Some((id, last)) = self.session {
+            (id, last + 1)
+        } else {
+            // This can be retried like a read, because a session whose response was lost is never used.
+            let open = HttpRequest::post("/v1/kv", &KvRequest::Open { timeout_ms: self.attempt_ms() });
+            (self.read::<Opened>(&Request::read(open), deadline).await?.session, 1)
+        };
+        self.session = Some((id, sequence));
+        Ok(Some(SessionRequest { id, sequence, unanswered: sequence }))
     }
 
     async fn read<T: DeserializeOwned>(&mut self, request: &Request, deadline: Instant) -> Result<T, Reason> {
@@ -332,9 +264,8 @@ impl Client {
         Instant::now() + self.options.timeout
     }
 
-    #[expect(clippy::unnecessary_wraps, reason = "requests take an option")]
     fn attempt_ms(&self) -> Option<u64> {
-        Some(u64::try_from(self.options.attempt_timeout.as_millis()).unwrap_or(u64::MAX))
+        u64::try_from(self.options.attempt_timeout.as_millis()).ok()
     }
 }
 

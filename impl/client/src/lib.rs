@@ -1,4 +1,4 @@
-//! Clients of a raftlab cluster: a library, a load generator, and the program `ctl`.
+//! Clients of a raftlab cluster: a library, a load generator, and the commands of `raftlab client`.
 //!
 //! All of them use the HTTP API of the servers, which [`api`](raftlab_node::api) defines.
 //!
@@ -6,7 +6,7 @@
 //! |---|---|
 //! | [`client`] | finds the leader, retries safely, and reports when an outcome is unknown |
 //! | [`load`] | simulates many clients, measures throughput and latency, and records a history |
-//! | [`ctl`] | the program `ctl`: keys and values, members, status, logs, benchmarks |
+//! | [`commands`] | `raftlab client`: keys and values, members, status, logs |
 //!
 //! A write and a read, with any server of the cluster as the first address:
 //!
@@ -24,5 +24,5 @@
 //! ```
 
 pub mod client;
-pub mod ctl;
+pub mod commands;
 pub mod load;

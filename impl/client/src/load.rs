@@ -11,9 +11,10 @@
 
 mod target;
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use raftlab_node::clock::monotonic_micros;
 use raftlab_node::load::{Plan, Report, STOP_TIMEOUT, Worker};
 use raftlab_node::operation::{Operation, Outcome};
@@ -73,7 +74,7 @@ pub fn start<T: Target, E>(
             for _ in 0..limits.operations.unwrap_or(u64::MAX) {
                 let Some((operation, error)) = client.next(ends_at_us).await else { break };
                 record(&operation);
-                report.lock().unwrap_or_else(PoisonError::into_inner).count(&operation, error.as_deref());
+                report.lock().count(&operation, error);
             }
         }
     });
@@ -96,7 +97,7 @@ impl Running {
                 std::panic::resume_unwind(panic);
             }
         }
-        self.report.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.report.lock().clone()
     }
 }
 
@@ -110,7 +111,7 @@ struct Connected<T> {
 impl<T: Target> Connected<T> {
     /// Carries out the next operation when it is due. Returns it, and the short name of its error if it had one.
     /// Returns `None` if the load is over.
-    async fn next(&mut self, ends_at_us: u64) -> Option<(Operation, Option<String>)> {
+    async fn next(&mut self, ends_at_us: u64) -> Option<(Operation, Option<&'static str>)> {
         let Connected { worker, target, stop } = self;
         let due_at_us = worker.due_at_us()?;
         let wait_us = due_at_us.min(ends_at_us).saturating_sub(monotonic_micros());
@@ -133,7 +134,7 @@ impl<T: Target> Connected<T> {
             result = target.operate(key, action) => Some(result),
             () = give_up => None,
         };
-        let error = result.as_ref().and_then(|result| Some(result.as_ref().err()?.reason().kind().into()));
+        let error = result.as_ref().and_then(|result| Some(result.as_ref().err()?.reason().kind()));
         let (outcome, reason) = result.map_or((Outcome::Unknown, None), outcome);
         Some((worker.end(monotonic_micros(), outcome, reason)?, error))
     }

@@ -1,7 +1,7 @@
 //! Tests of clients, against stubs that fail on purpose, and against real servers.
 
 mod client;
-mod ctl;
+mod commands;
 mod endpoints;
 mod live;
 mod load;
@@ -13,7 +13,7 @@ mod support;
 use std::env;
 use std::process::{Command, ExitCode};
 
-/// Returns a command that behaves like the program `node`.
+/// Returns a command that behaves like `raftlab-server`.
 ///
 /// Cargo tells tests where to find the programs of their own package only. So this test program is started again, and
 /// runs only [`node_runs`].

@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread;
 
 use raftlab_node::api::{
-    Code, ErrorDocument, KvRequest, KvResponse, Member, MemberRequest, Members, PeerStatus, SessionRequest,
+    Code, ErrorDocument, KvRequest, Member, MemberRequest, Members, PeerStatus, SessionRequest,
     Standing, StatusDocument,
 };
 use raftlab_node::event::{Event, EventKind};
@@ -411,4 +411,14 @@ impl State {
             peers: others.map(peer).collect(),
         }
     }
+}
+
+/// Any response of the key-value store.
+#[derive(Clone, Debug, serde::Serialize)]
+#[serde(untagged)]
+enum KvResponse {
+    Opened { session: u64 },
+    Swapped { swapped: bool, revision: u64, value: Option<String>, repeated: bool },
+    Written { revision: u64, existed: bool, repeated: bool },
+    Value { value: Option<String>, revision: u64 },
 }

@@ -121,21 +121,9 @@ impl<R> Sessions<R> {
     /// session expires: the oldest one that never executed a command if these fill half of the table, otherwise the
     /// least recently used one.
     pub fn open(&mut self, at: Index) -> Opened {
-        self.open_expiring(at, Sessions::next_to_expire)
-    }
-
-    /// Opens a session as older versions did: if the table is full, the least recently used session expires,
-    /// whether it executed a command or not.
-    ///
-    /// Log entries from those versions must keep this behavior, or servers that replay them would get another table.
-    pub fn open_by_old_rule(&mut self, at: Index) -> Opened {
-        self.open_expiring(at, |sessions| sessions.least_recently_used(|_| true))
-    }
-
-    fn open_expiring(&mut self, at: Index, choose: impl FnOnce(&Self) -> Option<SessionId>) -> Opened {
         let session = SessionId(at);
         let is_full = self.open.len() >= self.sessions_max.get();
-        let expired = if is_full { choose(self) } else { None };
+        let expired = if is_full { self.next_to_expire() } else { None };
         expired.map(|expired| self.open.remove(&expired));
         let new = Session { used: at, unanswered: Sequence::default(), responses: BTreeMap::new() };
         self.open.insert(session, new);
@@ -170,13 +158,8 @@ impl<R> Sessions<R> {
         if 2 * count >= self.sessions_max.get() {
             return oldest;
         }
-        self.least_recently_used(Session::has_executed)
-    }
-
-    /// Returns the least recently used of the sessions that `is_candidate` accepts. An entry belongs to one session at
-    /// most, so there are no ties.
-    fn least_recently_used(&self, is_candidate: impl Fn(&Session<R>) -> bool) -> Option<SessionId> {
-        let candidates = self.open.iter().filter(|(_, session)| is_candidate(session));
+        // An entry belongs to one session at most, so there are no ties.
+        let candidates = self.open.iter().filter(|(_, session)| session.has_executed());
         candidates.min_by_key(|(id, session)| (session.used, **id)).map(|(id, _)| *id)
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! | method and path | request | response |
 //! |---|---|---|
-//! | `POST /v1/kv` | [`KvRequest`] | [`KvResponse`] |
+//! | `POST /v1/kv` | [`KvRequest`] | [`Opened`], [`Written`], [`Value`] or [`Swapped`] |
 //! | `GET /v1/members` | | [`Members`] |
 //! | `POST /v1/members` | [`MemberRequest`] | [`Members`] |
 //! | `GET /v1/snapshot` | | the current store, in the snapshot format |
@@ -24,14 +24,14 @@ use crate::chaos::FaultCount;
 use crate::role::Role;
 
 /// Request to the key-value store.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, strum::IntoStaticStr)]
 #[serde(tag = "op", rename_all = "lowercase", deny_unknown_fields)]
+#[strum(serialize_all = "lowercase")]
 pub enum KvRequest {
     /// Opens a session. A command sent in a session takes effect once, no matter how often it is sent (dissertation
     /// 6.3).
     Open {
         /// Time after which the server stops waiting for the outcome, in milliseconds. 5 seconds if absent.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
         timeout_ms: Option<u64>,
     },
     /// Writes a value.
@@ -41,10 +41,8 @@ pub enum KvRequest {
         /// New value.
         value: String,
         /// Session of the command, and its number there. Without a session, a retry may execute the command again.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
         session: Option<SessionRequest>,
         /// Time after which the server stops waiting for the outcome, in milliseconds. 5 seconds if absent.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
         timeout_ms: Option<u64>,
     },
     /// Reads a value.
@@ -55,7 +53,6 @@ pub enum KvRequest {
         #[serde(default)]
         consistency: Consistency,
         /// Time after which the server stops waiting for the outcome, in milliseconds. 5 seconds if absent.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
         timeout_ms: Option<u64>,
     },
     /// Replaces or deletes a value if it equals the expected one (compare-and-swap).
@@ -67,10 +64,8 @@ pub enum KvRequest {
         /// New value; `null` to delete the key.
         value: Option<String>,
         /// Session of the command, and its number there. Without a session, a retry may execute the command again.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
         session: Option<SessionRequest>,
         /// Time after which the server stops waiting for the outcome, in milliseconds. 5 seconds if absent.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
         timeout_ms: Option<u64>,
     },
     /// Deletes a key.
@@ -78,10 +73,8 @@ pub enum KvRequest {
         /// The key.
         key: String,
         /// Session of the command, and its number there. Without a session, a retry may execute the command again.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
         session: Option<SessionRequest>,
         /// Time after which the server stops waiting for the outcome, in milliseconds. 5 seconds if absent.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
         timeout_ms: Option<u64>,
     },
 }
@@ -90,7 +83,7 @@ pub enum KvRequest {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SessionRequest {
-    /// Session from [`KvResponse::Opened`].
+    /// Session from [`Opened`].
     pub id: u64,
     /// Number of the command in its session, counted by the client. A retry has the same number as the first attempt.
     pub sequence: u64,
@@ -99,8 +92,9 @@ pub struct SessionRequest {
 }
 
 /// Consistency of a read.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, strum::EnumString)]
 #[serde(rename_all = "lowercase")]
+#[strum(serialize_all = "lowercase")]
 pub enum Consistency {
     /// The read sees every write that was acknowledged before it. The server chooses the method (`--read-mode`).
     #[default]
@@ -111,43 +105,45 @@ pub enum Consistency {
     Stale,
 }
 
-/// Response of the key-value store.
+/// Result of a write or a deletion.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(untagged)]
-pub enum KvResponse {
-    /// Response to `open`.
-    Opened {
-        /// New session.
-        session: u64,
-    },
-    /// Response to `cas`.
-    Swapped {
-        /// True if the key had the expected value.
-        swapped: bool,
-        /// Index of the log entry that executed the swap; 0 if the key did not have the expected value.
-        revision: u64,
-        /// Current value, if the key did not have the expected one; `null` if the swap succeeded, or if the key does
-        /// not exist.
-        value: Option<String>,
-        /// True if this is a retry of a command that was already executed. Then this is the response from that time.
-        repeated: bool,
-    },
-    /// Response to `put` and `delete`.
-    Written {
-        /// Index of the entry that executed the command.
-        revision: u64,
-        /// True if the key existed before.
-        existed: bool,
-        /// True if this is a retry of a command that was already executed. Then this is the response from that time.
-        repeated: bool,
-    },
-    /// Response to `get`.
-    Value {
-        /// Value of the key, if it exists.
-        value: Option<String>,
-        /// Index of the entry that wrote the value; 0 if the key does not exist.
-        revision: u64,
-    },
+pub struct Written {
+    /// Index of the log entry that wrote or deleted the value.
+    pub revision: u64,
+    /// Tells whether the key had a value before.
+    pub existed: bool,
+    /// True if an earlier attempt already took effect, but its response was lost.
+    pub repeated: bool,
+}
+
+/// Result of a compare-and-swap.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Swapped {
+    /// Tells whether the key had the expected value, so that the new one was written.
+    pub swapped: bool,
+    /// Index of the log entry that wrote the new value; 0 if none was written.
+    pub revision: u64,
+    /// Value that the key had instead of the expected one. `None` if the new value was written, or if the key had no
+    /// value.
+    pub value: Option<String>,
+    /// True if an earlier attempt already took effect, but its response was lost.
+    pub repeated: bool,
+}
+
+/// Result of a read.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Value {
+    /// Value of the key, if it has one.
+    pub value: Option<String>,
+    /// Index of the log entry that wrote the value; 0 if there is none.
+    pub revision: u64,
+}
+
+/// Result of opening a session.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Opened {
+    /// New session.
+    pub session: u64,
 }
 
 /// Request to change the membership or the leader.
@@ -318,14 +314,12 @@ pub struct ErrorDocument {
 macro_rules! codes {
     ($($code:ident $status:literal $may_be_done:literal $doc:literal)*) => {
         /// Error code, which tells a client how to continue.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::IntoStaticStr)]
         #[serde(rename_all = "snake_case")]
+        #[strum(serialize_all = "snake_case")]
         pub enum Code { $(#[doc = $doc] $code,)* }
 
         impl Code {
-            /// All codes.
-            pub const ALL: &'static [Code] = &[$(Code::$code),*];
-
             /// Returns the HTTP status of the response.
             pub const fn status(self) -> u16 {
                 match self { $(Code::$code => $status,)* }

@@ -12,7 +12,7 @@ mod profile;
 
 use std::io;
 
-pub use directory::{Directory, LOCK, PROFILE, create_durably};
+pub use directory::{Directory, LOCK, PROFILE, create_durably, replace_file};
 pub use memory::{Fault, MemoryDisk};
 pub use profile::{FaultyDirectory, SharedDiskFault};
 

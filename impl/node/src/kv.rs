@@ -178,9 +178,6 @@ impl Store {
     fn execute(&mut self, at: Index, command: Command) -> Outcome {
         match command {
             Command::Open => Outcome::Opened(Arc::make_mut(&mut self.sessions).open(at).session),
-            Command::OpenLegacy => {
-                Outcome::Opened(Arc::make_mut(&mut self.sessions).open_by_old_rule(at).session)
-            }
             Command::Note { server, address } => {
                 self.peers.insert(server, address);
                 Outcome::AddressSet
@@ -195,16 +192,13 @@ impl Store {
                     return Outcome::Done { response: operation.execute(at, shard), is_repeated: false };
                 };
                 let sessions = Arc::make_mut(&mut self.sessions);
-                match sessions.apply(at, request, || operation.execute(at, shard)) {
-                    Done::Executed(response) => {
-                        Outcome::Done { response: response.clone(), is_repeated: false }
-                    }
-                    Done::Repeated(response) => {
-                        Outcome::Done { response: response.clone(), is_repeated: true }
-                    }
-                    Done::Discarded => Outcome::Discarded,
-                    Done::Expired => Outcome::Expired,
-                }
+                let (response, is_repeated) = match sessions.apply(at, request, || operation.execute(at, shard)) {
+                    Done::Executed(response) => (response, false),
+                    Done::Repeated(response) => (response, true),
+                    Done::Discarded => return Outcome::Discarded,
+                    Done::Expired => return Outcome::Expired,
+                };
+                Outcome::Done { response: response.clone(), is_repeated }
             }
         }
     }

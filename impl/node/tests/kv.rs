@@ -81,8 +81,11 @@ fn a_retry_gets_the_first_response_unless_its_session_has_expired() {
     let later = Request { unanswered: Sequence(2), ..request(1, 2) };
     apply(&mut store, &Command::Execute { request: Some(later), operation: put("x", "y") });
     assert_eq!(apply(&mut store, &command), Outcome::Discarded);
-    apply(&mut store, &Command::OpenLegacy);
-    apply(&mut store, &Command::OpenLegacy);
+    // A second session in use fills the table, so the third expires the first.
+    let Outcome::Opened(second) = apply(&mut store, &Command::Open) else { panic!("no session was opened") };
+    let in_second = Some(Request { session: second, ..request(1, 1) });
+    apply(&mut store, &Command::Execute { request: in_second, operation: put("x", "z") });
+    apply(&mut store, &Command::Open);
     assert!(!store.is_open(SessionId(Index(1))));
     assert_eq!(apply(&mut store, &command), Outcome::Expired);
     assert_eq!(store.get(b"k").unwrap().revision, Index(2), "executed once");

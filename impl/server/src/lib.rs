@@ -1,4 +1,4 @@
-//! A Raft server as a process: the program `node`.
+//! A Raft server as a process: the program `raftlab-server`.
 //!
 //! This crate adds threads, UDP and HTTP to a [`Node`](raftlab_node::node::Node), which contains the Raft core, the
 //! write-ahead log and the key-value store.
@@ -14,7 +14,7 @@
 //!
 //! | module | subject |
 //! |---|---|
-//! | [`program`] | the program `node`: flags, logging, exit codes |
+//! | [`program`] | the program `raftlab-server`: flags, logging, exit codes |
 //! | [`process`] | the core thread, the disk thread, and messages between servers |
 //! | [`http`] | the HTTP API: keys and values, members, status, metrics, events, fault injection |
 //!

@@ -1,4 +1,4 @@
-//! The program `node`: runs one server until a signal stops it.
+//! The program `raftlab-server`: runs one server until a signal stops it.
 //!
 //! | exit code | meaning |
 //! |---|---|

@@ -1,4 +1,4 @@
-//! Flags of the program `node`.
+//! Flags of the program `raftlab-server`.
 
 use clap::Parser;
 use raftlab_core::{Lease, ReadMode, Span};

@@ -38,7 +38,7 @@ fn an_empty_server_elects_no_leader_and_is_replaced() {
     cluster.start_one(1);
     cluster.start_one(2);
     assert_eq!(cluster.wait_for_end(1), LOST_DATA, "{}", cluster.log(1));
-    assert!(cluster.log(1).contains("ctl member remove n2"), "{}", cluster.log(1));
+    assert!(cluster.log(1).contains("raftlab client member remove n2"), "{}", cluster.log(1));
     cluster.start_one(1);
     assert_eq!(cluster.wait_for_end(1), LOST_DATA, "its second start is no better");
 

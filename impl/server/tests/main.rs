@@ -14,5 +14,5 @@ mod support;
 use std::process::Command;
 
 fn node_program() -> Command {
-    Command::new(env!("CARGO_BIN_EXE_node"))
+    Command::new(env!("CARGO_BIN_EXE_raftlab-server"))
 }

@@ -1,4 +1,4 @@
-//! Tests of the program `node`: invalid flags, the HTTP API, crashes, and faults.
+//! Tests of the program `raftlab-server`: invalid flags, the HTTP API, crashes, and faults.
 
 use std::process::Command;
 
@@ -129,7 +129,7 @@ fn a_server_that_lost_its_log_does_not_start_with_a_new_one() {
     let (code, stderr) = run_to_end(&mut cluster.command(0));
     assert_eq!(code, Some(65), "{stderr}");
     assert!(stderr.contains("shows that n1 has run before"), "{stderr}");
-    assert!(stderr.contains("ctl member remove n1"), "{stderr}");
+    assert!(stderr.contains("raftlab client member remove n1"), "{stderr}");
     std::fs::remove_dir_all(&log).unwrap();
     std::fs::rename(cluster.dir.join("elsewhere"), &log).unwrap();
     cluster.start_one(0);

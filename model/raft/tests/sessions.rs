@@ -158,9 +158,6 @@ fn opening_sessions_does_not_expire_those_in_use() {
     let (old, recent) = used.split_at(used.len() / 2);
     assert!(recent.iter().all(|session| sessions.is_open(*session)));
     assert!(old.iter().all(|session| !sessions.is_open(*session)));
-    // Logs of older versions use another rule, under which unused sessions do expire those in use.
-    (0..SESSIONS_MAX).for_each(|_| _ = sessions.open_by_old_rule(next()));
-    assert!(!used.iter().any(|session| sessions.is_open(*session)));
 }
 
 /// Two concurrent commands may arrive in either order. Once the client has a response, it is dropped, and a late

@@ -457,7 +457,7 @@ fn payload_text(payload: &Payload) -> String {
 fn command_text(command: &kv::Command) -> String {
     let text = |bytes: &kv::Bytes| String::from_utf8_lossy(&bytes.0).into_owned();
     match command {
-        kv::Command::Open | kv::Command::OpenLegacy => "session".to_string(),
+        kv::Command::Open => "session".to_string(),
         kv::Command::Note { server, .. } | kv::Command::Prepare(kv::MemberChange::Add(server, _)) => {
             format!("address-of-{server}")
         }

@@ -21,7 +21,7 @@ fn main() -> ExitCode {
         Some("server") => raftlab_server::program::main(renamed(arguments)),
         // These two have command lines of their own.
         Some("check") => raftlab_check::main(renamed(arguments)),
-        Some("client") => raftlab_client::ctl::run(verbs::live::with_endpoints(renamed(arguments))),
+        Some("client") => raftlab_client::commands::run(renamed(arguments), verbs::live::endpoints),
         _ => ExitCode::from(verbs::main().unwrap_or_else(|failure| {
             console::print_error(&failure.message);
             if failure.exit == exit::USAGE {

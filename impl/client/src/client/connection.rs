@@ -7,12 +7,12 @@
 //! safely.
 
 use std::future::{Future, poll_fn};
+use std::io;
 use std::net::SocketAddr;
 use std::pin::{Pin, pin};
-use std::time::Duration;
 
-use http_body_util::{BodyExt, Full};
-use hyper::body::{Body, Bytes, Incoming};
+use http_body_util::{BodyExt, Full, Limited};
+use hyper::body::{Bytes, Incoming};
 use hyper::client::conn::http1;
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HOST, HeaderMap, HeaderValue};
 use hyper::{Method, Uri};
@@ -55,34 +55,21 @@ pub struct Connection {
 /// Response body that keeps arriving, such as that of `/events`. No other request can use its connection.
 #[derive(Debug)]
 pub struct Stream {
-    server: SocketAddr,
-    driver: Driver,
+    open: Box<OpenConnection>,
     body: Incoming,
-    /// Sender of requests. It is kept only because dropping it would close the connection.
-    _sender: http1::SendRequest<Full<Bytes>>,
-}
-
-#[derive(Debug)]
-struct OpenConnection {
-    sender: http1::SendRequest<Full<Bytes>>,
-    driver: Driver,
 }
 
 /// HTTP connection without a background task: it sends and receives only while a caller waits for a response.
 #[derive(Debug)]
-struct Driver {
-    /// HTTP connection. `None` after it has ended: dropping it completes every future that waits for it.
-    connection: Option<http1::Connection<TokioIo<TcpStream>, Full<Bytes>>>,
+struct OpenConnection {
+    server: SocketAddr,
+    sender: http1::SendRequest<Full<Bytes>>,
+    driver: Driver,
 }
 
-/// Reason why there is no response.
-#[derive(Debug)]
-enum SendError {
-    /// The request was not sent.
-    Unsent(hyper::Error),
-    /// The request may have arrived.
-    Sent(String),
-}
+/// Future that moves the bytes of a connection. `None` after it has ended: dropping it completes every future that
+/// waits for it.
+type Driver = Option<http1::Connection<TokioIo<TcpStream>, Full<Bytes>>>;
 
 impl HttpRequest {
     /// Returns a request without a body.
@@ -147,10 +134,13 @@ impl Connection {
         body_bytes_max: usize,
         deadline: Instant,
     ) -> Result<(u16, Bytes), Reason> {
-        let (began, mut is_sent) = (Instant::now(), false);
-        let response = self.send_and_read(request, body_bytes_max, &mut is_sent);
-        let result = timeout_at(deadline, response).await;
-        result.unwrap_or_else(|_| Err(self.timeout_reason(is_sent, began.elapsed())))
+        let began = Instant::now();
+        let (status, stream) = self.start(request, deadline).await?;
+        let read = timeout_at(deadline, stream.read_to_end(body_bytes_max)).await;
+        let (body, open) = read.map_err(|_| self.no_response(began))??;
+        // The connection is kept only after a complete response. If this future is dropped earlier, it closes.
+        self.open = Some(open);
+        Ok((status, body))
     }
 
     /// Sends a request whose response body has no end. The deadline applies to the headers of the response only.
@@ -158,62 +148,44 @@ impl Connection {
     /// # Errors
     ///
     /// Returns an error if there is no response, or its status is not 200.
-    pub async fn stream(self, request: &HttpRequest, deadline: Instant) -> Result<Stream, Reason> {
-        let (began, server) = (Instant::now(), self.server);
-        let response = async {
-            let mut open = self.connect().await?;
-            let sent = open.send(self.hyper_request(request)).await;
-            let response = sent.map_err(|error| error.reason(server))?;
-            let status = response.status().as_u16();
-            if status == 200 {
-                let OpenConnection { sender, driver } = *open;
-                return Ok(Stream { server, driver, body: response.into_body(), _sender: sender });
-            }
-            let read = open.driver.read(response.into_body(), BODY_BYTES_MAX).await;
-            Err(self.error_reason(status, &read.map_err(|error| error.reason(server))?))
-        };
-        let result = timeout_at(deadline, response).await;
-        result.unwrap_or_else(|_| Err(Reason::NoResponse { server, waited: began.elapsed() }))
+    pub async fn stream(mut self, request: &HttpRequest, deadline: Instant) -> Result<Stream, Reason> {
+        let (status, stream) = self.start(request, deadline).await?;
+        if status == 200 {
+            return Ok(stream);
+        }
+        let body = timeout_at(deadline, stream.read_to_end(BODY_BYTES_MAX)).await.ok().and_then(Result::ok);
+        Err(self.error_reason(status, &body.map(|(body, _)| body).unwrap_or_default()))
     }
 
-    /// Sends a request and reads the response. The connection is kept only after a complete response, so if this future
-    /// is dropped earlier, the connection closes. `is_sent` becomes true just before the request is sent.
-    async fn send_and_read(
-        &mut self,
-        request: &HttpRequest,
-        body_bytes_max: usize,
-        is_sent: &mut bool,
-    ) -> Result<(u16, Bytes), Reason> {
-        let server = self.server;
-        let mut open = self.idle_or_new().await?;
-        *is_sent = true;
-        let response = open.send(self.hyper_request(request)).await.map_err(|error| error.reason(server))?;
-        let status = response.status().as_u16();
-        let read = open.driver.read(response.into_body(), body_bytes_max).await;
-        let body = read.map_err(|error| error.reason(server))?;
-        self.open = Some(open);
-        Ok((status, body))
+    /// Sends a request, and returns the status of the response with its unread body.
+    async fn start(&mut self, request: &HttpRequest, deadline: Instant) -> Result<(u16, Stream), Reason> {
+        let (server, began) = (self.server, Instant::now());
+        let unreachable = |error: String| Reason::Unreachable { server, error };
+        let open = timeout_at(deadline, self.idle_or_new()).await;
+        let open = open.map_err(|_| unreachable(format!("no connection within {} ms", began.elapsed().as_millis())))?;
+        let mut open = open.map_err(|error| unreachable(error.to_string()))?;
+        let sent = open.sender.try_send_request(self.hyper_request(request));
+        let response = timeout_at(deadline, drive(&mut open.driver, sent)).await;
+        let response = response.map_err(|_| self.no_response(began))?.map_err(|mut error| {
+            // The error contains the request only if it was not sent.
+            let (is_sent, error) = (error.take_message().is_none(), error.into_error().to_string());
+            if is_sent { Reason::ConnectionLost { server, error } } else { unreachable(error) }
+        })?;
+        Ok((response.status().as_u16(), Stream { open, body: response.into_body() }))
     }
 
     /// Returns the open connection, or a new one if there is none or the server has closed it.
-    async fn idle_or_new(&mut self) -> Result<Box<OpenConnection>, Reason> {
+    async fn idle_or_new(&mut self) -> io::Result<Box<OpenConnection>> {
         if let Some(mut open) = self.open.take()
-            && open.driver.drive(open.sender.ready()).await.is_ok()
+            && drive(&mut open.driver, open.sender.ready()).await.is_ok()
         {
             return Ok(open);
         }
-        self.connect().await
-    }
-
-    async fn connect(&self) -> Result<Box<OpenConnection>, Reason> {
-        let server = self.server;
-        let unreachable = |error: String| Reason::Unreachable { server, error };
-        let stream = TcpStream::connect(server).await.map_err(|error| unreachable(error.to_string()))?;
+        let stream = TcpStream::connect(self.server).await?;
         // Disable Nagle's algorithm: a request is a single write, so there is nothing to wait for.
-        stream.set_nodelay(true).map_err(|error| unreachable(error.to_string()))?;
-        let shaken = http1::handshake(TokioIo::new(stream)).await;
-        let (sender, connection) = shaken.map_err(|error| unreachable(error.to_string()))?;
-        Ok(Box::new(OpenConnection { sender, driver: Driver { connection: Some(connection) } }))
+        stream.set_nodelay(true)?;
+        let (sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(io::Error::other)?;
+        Ok(Box::new(OpenConnection { server: self.server, sender, driver: Some(connection) }))
     }
 
     fn hyper_request(&self, request: &HttpRequest) -> hyper::Request<Full<Bytes>> {
@@ -226,12 +198,8 @@ impl Connection {
         request
     }
 
-    fn timeout_reason(&self, is_sent: bool, waited: Duration) -> Reason {
-        let server = self.server;
-        if is_sent {
-            return Reason::NoResponse { server, waited };
-        }
-        Reason::Unreachable { server, error: format!("no connection within {} ms", waited.as_millis()) }
+    fn no_response(&self, began: Instant) -> Reason {
+        Reason::NoResponse { server: self.server, waited: began.elapsed() }
     }
 
     fn error_reason(&self, status: u16, body: &[u8]) -> Reason {
@@ -250,52 +218,15 @@ pub fn read_error(_: u16, body: &[u8]) -> Option<ErrorDocument> {
     serde_json::from_slice(body).ok()
 }
 
-impl OpenConnection {
-    async fn send(
-        &mut self,
-        request: hyper::Request<Full<Bytes>>,
-    ) -> Result<hyper::Response<Incoming>, SendError> {
-        let sent = self.sender.try_send_request(request);
-        self.driver.drive(sent).await.map_err(|mut error| match error.take_message() {
-            Some(_) => SendError::Unsent(error.into_error()),
-            None => SendError::Sent(error.into_error().to_string()),
-        })
-    }
-}
-
-impl Driver {
-    /// Sends and receives on the connection until `future` completes. If the connection ends, `future` completes too.
-    async fn drive<F: Future>(&mut self, future: F) -> F::Output {
-        let mut future = pin!(future);
-        poll_fn(|context| {
-            // Poll the connection first, so that `future` sees the bytes that have just arrived.
-            self.connection.take_if(|connection| Pin::new(connection).poll(context).is_ready());
-            future.as_mut().poll(context)
-        })
-        .await
-    }
-
-    /// Reads a body. If it arrives in one piece, it is not copied.
-    async fn read(&mut self, mut body: Incoming, bytes_max: usize) -> Result<Bytes, SendError> {
-        let (mut first, mut all) = (Bytes::new(), Vec::new());
-        while !body.is_end_stream() {
-            let Some(frame) = self.drive(body.frame()).await else { break };
-            let frame = frame.map_err(|error| SendError::Sent(error.to_string()))?;
-            let Ok(data) = frame.into_data() else { continue };
-            if first.len().max(all.len()) + data.len() > bytes_max {
-                return Err(SendError::Sent(format!("the response is longer than {bytes_max} bytes")));
-            }
-            if first.is_empty() {
-                first = data;
-                continue;
-            }
-            if all.is_empty() {
-                all.extend_from_slice(&first);
-            }
-            all.extend_from_slice(&data);
-        }
-        Ok(if all.is_empty() { first } else { all.into() })
-    }
+/// Sends and receives on a connection until `future` completes. If the connection ends, `future` completes too.
+async fn drive<F: Future>(driver: &mut Driver, future: F) -> F::Output {
+    let mut future = pin!(future);
+    poll_fn(|context| {
+        // Poll the connection first, so that `future` sees the bytes that have just arrived.
+        driver.take_if(|connection| Pin::new(connection).poll(context).is_ready());
+        future.as_mut().poll(context)
+    })
+    .await
 }
 
 impl Stream {
@@ -305,22 +236,21 @@ impl Stream {
     ///
     /// Returns an error if the connection breaks.
     pub async fn next(&mut self) -> Result<Option<Bytes>, Reason> {
-        let server = self.server;
-        while let Some(frame) = self.driver.drive(self.body.frame()).await {
-            let frame = frame.map_err(|error| Reason::ConnectionLost { server, error: error.to_string() })?;
-            if let Ok(data) = frame.into_data() {
-                return Ok(Some(data));
-            }
-        }
-        Ok(None)
+        let frame = drive(&mut self.open.driver, self.body.frame()).await.transpose();
+        let frame = frame.map_err(|error| self.open.lost(&error))?;
+        Ok(frame.map(|frame| frame.into_data().unwrap_or_default()))
+    }
+
+    /// Reads the whole body, and returns it with the connection.
+    async fn read_to_end(self, bytes_max: usize) -> Result<(Bytes, Box<OpenConnection>), Reason> {
+        let Stream { mut open, body } = self;
+        let body = drive(&mut open.driver, Limited::new(body, bytes_max).collect()).await;
+        Ok((body.map_err(|error| open.lost(&error))?.to_bytes(), open))
     }
 }
 
-impl SendError {
-    fn reason(self, server: SocketAddr) -> Reason {
-        match self {
-            SendError::Unsent(error) => Reason::Unreachable { server, error: error.to_string() },
-            SendError::Sent(error) => Reason::ConnectionLost { server, error },
-        }
+impl OpenConnection {
+    fn lost(&self, error: &impl ToString) -> Reason {
+        Reason::ConnectionLost { server: self.server, error: error.to_string() }
     }
 }

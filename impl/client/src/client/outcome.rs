@@ -1,6 +1,5 @@
 //! Errors of a client, which tell whether a request may have taken effect.
 
-use std::borrow::Cow;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -77,7 +76,7 @@ impl Failure {
     }
 
     /// Returns only the reason. For a request that changes nothing, `NotDone` and `Unknown` mean the same.
-    pub(super) fn into_reason(self) -> Reason {
+    pub(crate) fn into_reason(self) -> Reason {
         match self {
             Failure::NotDone(reason) | Failure::Unknown(reason) => reason,
         }
@@ -104,55 +103,25 @@ impl Reason {
     }
 
     /// Returns a short name for counting errors: `unreachable`, for instance, or the server's error code as in JSON.
-    pub fn kind(&self) -> Cow<'static, str> {
+    pub fn kind(&self) -> &'static str {
         match self {
-            Reason::Unreachable { .. } => "unreachable".into(),
-            Reason::ConnectionLost { .. } => "broken".into(),
-            Reason::NoResponse { .. } => "silent".into(),
-            Reason::InvalidResponse { .. } => "unreadable".into(),
-            Reason::ErrorResponse { code, .. } => {
-                let name = serde_json::to_value(code).ok();
-                let name = name.and_then(|name| name.as_str().map(str::to_string));
-                name.map_or("unnamed".into(), Cow::Owned)
-            }
+            Reason::Unreachable { .. } => "unreachable",
+            Reason::ConnectionLost { .. } => "broken",
+            Reason::NoResponse { .. } => "silent",
+            Reason::InvalidResponse { .. } => "unreadable",
+            Reason::ErrorResponse { code, .. } => code.into(),
         }
     }
 
     /// Returns whether a retry is pointless, because every server would respond with the same error at any time.
-    pub(super) fn is_final(&self) -> bool {
-        match self.code() {
-            Some(
-                Code::NotLeader
-                | Code::Busy
-                | Code::Stopping
-                | Code::Replaced
-                | Code::Unknown
-                | Code::TimedOut,
-            )
-            | None => false,
-            Some(
-                Code::Expired
-                | Code::Discarded
-                | Code::Refused
-                | Code::Malformed
-                | Code::TooLarge
-                | Code::NoLease
-                | Code::NoChaos
-                | Code::Forbidden
-                | Code::Unauthorized
-                | Code::NotFound,
-            ) => true,
-        }
-    }
-
-    /// Returns whether the error says only that this attempt had no effect, and nothing about earlier attempts.
-    pub(super) fn concerns_only_this_attempt(&self) -> bool {
-        self.code() == Some(Code::Expired)
+    pub(crate) fn is_final(&self) -> bool {
+        let temporary = [Code::NotLeader, Code::Busy, Code::Stopping, Code::Replaced, Code::Unknown, Code::TimedOut];
+        self.code().is_some_and(|code| !temporary.contains(&code))
     }
 
     /// Returns the priority of this reason if several attempts failed. Attempts that may have taken effect come
     /// first, then errors from servers, then servers that did not respond.
-    pub(super) fn rank(&self) -> u8 {
+    pub(crate) fn rank(&self) -> u8 {
         match self {
             reason if reason.may_be_done() => 2,
             Reason::ErrorResponse { .. } => 1,

@@ -52,7 +52,7 @@ impl Client {
             };
             // This attempt had no effect if its session had expired, but earlier attempts may have had one.
             let may_be_done =
-                request.is_change && reason.may_be_done() && !reason.concerns_only_this_attempt();
+                request.is_change && reason.may_be_done() && reason.code() != Some(Code::Expired);
             let is_final = reason.is_final() || may_be_done && !request.can_retry;
             let failed = FailedAttempt { may_be_done, is_final, next: self.next_server(&reason) };
             let mut step = self.retry.fail(failed, self.servers.len(), since(Instant::now()), &mut self.rng);

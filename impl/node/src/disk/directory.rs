@@ -95,12 +95,30 @@ fn lock_file(lock: &fs::File, path: &Path) -> io::Result<()> {
 pub fn create_durably(path: &Path) -> io::Result<()> {
     let existed = path.try_exists()?;
     fs::create_dir_all(path)?;
-    let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
-    match fs::File::open(parent.unwrap_or(Path::new("."))).and_then(|parent| parent.sync_all()) {
+    match sync_parent(path) {
         // This server may not open the parent to sync it. Accept that if the directory already existed.
         Err(error) if existed && error.kind() == ErrorKind::PermissionDenied => Ok(()),
         synced => synced,
     }
+}
+
+/// Replaces a file atomically and durably: a reader finds the old contents or the new ones, even after a crash.
+///
+/// # Errors
+///
+/// Returns the operating system's error.
+pub fn replace_file(path: &Path, contents: impl AsRef<[u8]>) -> io::Result<()> {
+    let mut temporary = path.as_os_str().to_os_string();
+    temporary.push(".tmp");
+    fs::write(&temporary, contents)?;
+    fs::File::open(&temporary)?.sync_all()?;
+    fs::rename(&temporary, path)?;
+    sync_parent(path)
+}
+
+fn sync_parent(path: &Path) -> io::Result<()> {
+    let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
+    fs::File::open(parent.unwrap_or(Path::new(".")))?.sync_all()
 }
 
 impl Disk for Directory {

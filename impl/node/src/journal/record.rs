@@ -16,8 +16,7 @@ pub const HEAD_BYTES: usize = 12;
 
 /// Format that this program writes and reads.
 ///
-/// A journal contains inputs of the core. So the format changes with the core's messages and with [`Durable`]. Format 1
-/// had no lease promises. Older journals are rejected, because today's core would not take the same steps.
+/// A journal contains inputs of the core. So the format changes with the core's messages and with [`Durable`].
 pub const FORMAT: u32 = 2;
 
 pub const MAGIC: &[u8; 8] = b"raftjnl\n";

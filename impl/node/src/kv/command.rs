@@ -13,6 +13,9 @@ use crate::peers::Address;
 /// Version of the command format.
 const FORMAT: u8 = 1;
 
+/// Maximum number of bytes of a key or value to print.
+const SHOWN_BYTES_MAX: usize = 64;
+
 /// Key or value.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Bytes(#[serde(with = "raftlab_core::bytes")] pub Arc<[u8]>);
@@ -20,9 +23,8 @@ pub struct Bytes(#[serde(with = "raftlab_core::bytes")] pub Arc<[u8]>);
 /// Command to the state machine, stored in a log entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Command {
-    /// Opens a session as older versions did: if too many are open, the least recently used expires. New entries use
-    /// [`Command::Open`].
-    OpenLegacy,
+    /// Describes the configuration entry that follows, which has only names. Takes effect with that entry, or never.
+    Prepare(MemberChange),
     /// Executes an operation. In a session it is executed once, no matter how often it is sent; without a session,
     /// every time.
     Execute {
@@ -41,8 +43,6 @@ pub enum Command {
     /// Opens a session (dissertation 6.3). Its id is the index of this entry. If too many sessions are open, another
     /// one expires ([`Sessions::open`](raftlab_core::Sessions::open)).
     Open,
-    /// Describes the configuration entry that follows, which has only names. Takes effect with that entry, or never.
-    Prepare(MemberChange),
 }
 
 /// Part of a membership change that the store records.
@@ -122,7 +122,7 @@ impl Command {
                 let len = |bytes: &Option<Bytes>| bytes.as_ref().map_or(0, |bytes| bytes.0.len());
                 key.0.len() + len(expected) + len(value)
             }
-            Command::Open | Command::OpenLegacy | Command::Note { .. } | Command::Prepare(_) => 0,
+            Command::Open | Command::Note { .. } | Command::Prepare(_) => 0,
         };
         AROUND_BYTES_MAX + bytes
     }
@@ -191,6 +191,31 @@ impl Borrow<[u8]> for Bytes {
 
 impl fmt::Debug for Bytes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "\"{}\"", self.0.escape_ascii())
+        match self.0.split_at_checked(SHOWN_BYTES_MAX) {
+            Some((shown, [_, ..])) => write!(f, "\"{}…\" ({} bytes)", shown.escape_ascii(), self.0.len()),
+            _ => write!(f, "\"{}\"", self.0.escape_ascii()),
+        }
+    }
+}
+
+impl fmt::Display for Command {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let shown = |bytes: &Option<Bytes>| bytes.as_ref().map_or("nothing".into(), |bytes| format!("{bytes:?}"));
+        match self {
+            Command::Open => f.write_str("open"),
+            Command::Prepare(MemberChange::Add(server, at)) => write!(f, "prepare to add {server} at {}", at.peer),
+            Command::Prepare(MemberChange::Remove(server)) => write!(f, "prepare to remove {server}"),
+            Command::Note { server, address } => write!(f, "note {server} at {}", address.peer),
+            Command::Execute { request, operation } => {
+                match operation {
+                    Operation::Put { key, value } => write!(f, "put {key:?} = {value:?}")?,
+                    Operation::Delete { key } => write!(f, "delete {key:?}")?,
+                    Operation::CompareAndSwap { key, expected, value } => {
+                        write!(f, "cas {key:?} from {} to {}", shown(expected), shown(value))?;
+                    }
+                }
+                request.map_or(Ok(()), |request| write!(f, " ({request})"))
+            }
+        }
     }
 }

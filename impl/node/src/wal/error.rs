@@ -4,6 +4,8 @@ use std::fmt;
 use std::io;
 
 use raftlab_core::{LogId, NodeId};
+use raftlab_units::Failure;
+use serde::Serialize;
 
 /// Cluster and server that a log belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -101,7 +103,7 @@ pub struct WriteError {
 }
 
 /// Summary of a recovery.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Recovery {
     /// True if there was no log before.
     pub is_new: bool,
@@ -118,7 +120,7 @@ pub struct Recovery {
 }
 
 /// Record that was torn by a crash.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Torn {
     /// Name of the file.
     pub file: String,
@@ -144,6 +146,13 @@ impl fmt::Display for Recovery {
 impl OpenError {
     pub(super) fn io(doing: impl Into<String>) -> impl FnOnce(io::Error) -> OpenError {
         move |error| OpenError::Io { operation: doing.into(), error }
+    }
+}
+
+impl From<OpenError> for Failure {
+    fn from(error: OpenError) -> Failure {
+        let failure = if matches!(error, OpenError::Io { .. }) { Failure::io } else { Failure::data };
+        failure(error.to_string())
     }
 }
 

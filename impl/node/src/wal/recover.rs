@@ -13,7 +13,7 @@ use crate::amnesia::KnownWrites;
 use crate::disk::Disk;
 
 /// Record with its position.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct Record<'a> {
     /// Name of the segment.
     pub file: &'a str,

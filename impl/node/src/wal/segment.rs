@@ -27,7 +27,7 @@ use super::frame::{Seed, u32_at};
 pub const HEADER_BYTES: usize = 128;
 
 /// Format of the segments that this program writes and reads.
-pub const FORMAT: u32 = 3;
+pub const FORMAT: u32 = 4;
 
 const MAGIC: &[u8; 8] = b"raftlog\n";
 

@@ -70,7 +70,6 @@ fn all() -> Vec<Command> {
     let address = raftlab_node::peers::Address { peer: address, http: Some(address) };
     vec![
         Command::Open,
-        Command::OpenLegacy,
         Command::Execute { request: Some(request(1)), operation: put("k", "v") },
         Command::Execute { request: None, operation: put("l", "") },
         Command::Execute { request: Some(request(2)), operation: Operation::Delete { key: "l".into() } },

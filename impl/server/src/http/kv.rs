@@ -4,7 +4,7 @@ use axum::body::Bytes;
 use axum::extract::State;
 use axum::response::Response as HttpResponse;
 use raftlab_core::{Index, ReadMode, Request, Sequence, SessionId};
-use raftlab_node::api::{Code, Consistency, KvRequest, KvResponse, SessionRequest};
+use raftlab_node::api::{Code, Consistency, KvRequest, Opened, SessionRequest, Swapped, Value, Written};
 use raftlab_node::kv::{Command, Operation, Outcome, Response};
 use raftlab_node::node::{self, Reply};
 use tracing::{Instrument, debug_span};
@@ -21,18 +21,8 @@ pub async fn kv(State(app): State<App>, body: Bytes) -> Result<HttpResponse, Err
     // The body may be large, and the request may wait for a long time.
     drop(body);
     let status = app.handle.status();
-    let span = debug_span!("request", op = name(&request), term = status.term.0, index = status.commit.0);
+    let span = debug_span!("request", op = <&str>::from(&request), term = status.term.0, index = status.commit.0);
     answer(&app, request).instrument(span).await
-}
-
-fn name(request: &KvRequest) -> &'static str {
-    match request {
-        KvRequest::Open { .. } => "open",
-        KvRequest::Put { .. } => "put",
-        KvRequest::Get { .. } => "get",
-        KvRequest::Cas { .. } => "cas",
-        KvRequest::Delete { .. } => "delete",
-    }
 }
 
 async fn answer(app: &App, request: KvRequest) -> Result<HttpResponse, ErrorResponse> {
@@ -65,22 +55,16 @@ async fn answer(app: &App, request: KvRequest) -> Result<HttpResponse, ErrorResp
 /// Converts the outcome of an applied command into a response.
 fn outcome_response(outcome: Outcome, is_swap: bool) -> Result<HttpResponse, ErrorResponse> {
     match outcome {
-        Outcome::Opened(SessionId(Index(session))) => Ok(ok(&KvResponse::Opened { session })),
-        Outcome::Done { response: Response::Done { revision, .. }, is_repeated } if is_swap => {
-            Ok(ok(&KvResponse::Swapped {
-                swapped: true,
-                revision: revision.0,
-                value: None,
-                repeated: is_repeated,
-            }))
-        }
-        Outcome::Done { response: Response::Done { revision, existed }, is_repeated } => {
-            Ok(ok(&KvResponse::Written { revision: revision.0, existed, repeated: is_repeated }))
-        }
-        Outcome::Done { response: Response::Mismatch { value }, is_repeated } => {
-            let value = value.as_ref().map(text);
-            Ok(ok(&KvResponse::Swapped { swapped: false, revision: 0, value, repeated: is_repeated }))
-        }
+        Outcome::Opened(SessionId(Index(session))) => Ok(ok(&Opened { session })),
+        Outcome::Done { response, is_repeated: repeated } => Ok(match response {
+            Response::Done { revision: Index(revision), .. } if is_swap => {
+                ok(&Swapped { swapped: true, revision, value: None, repeated })
+            }
+            Response::Done { revision: Index(revision), existed } => ok(&Written { revision, existed, repeated }),
+            Response::Mismatch { value } => {
+                ok(&Swapped { swapped: false, revision: 0, value: value.as_ref().map(text), repeated })
+            }
+        }),
         Outcome::Discarded => Err(error_response(
             Code::Discarded,
             "the command took effect before, and its response was dropped because `unanswered` acknowledged it",
@@ -113,9 +97,9 @@ async fn get(
     };
     match app.ask(ask, false, timeout_ms).await? {
         Reply::Value(Some(pair)) => {
-            Ok(ok(&KvResponse::Value { value: Some(text(&pair.value)), revision: pair.revision.0 }))
+            Ok(ok(&Value { value: Some(text(&pair.value)), revision: pair.revision.0 }))
         }
-        Reply::Value(None) => Ok(ok(&KvResponse::Value { value: None, revision: 0 })),
+        Reply::Value(None) => Ok(ok(&Value { value: None, revision: 0 })),
         other => Err(error_response(Code::Malformed, format!("unexpected reply to a read: {other:?}"))),
     }
 }

@@ -40,7 +40,7 @@ pub enum StartError {
     /// `--initial-cluster` differs from the first start.
     #[error(
         "--initial-cluster names the members {now}, but at the first start it named {first}: restore the flag. To \
-         change the members, use `ctl member add` and `ctl member remove`. If servers start with different members, \
+         change the members, use `raftlab client member add` and `raftlab client member remove`. If servers start with different members, \
          two majorities may share no server"
     )]
     OtherMembers {
@@ -53,8 +53,8 @@ pub enum StartError {
     #[error(
         "the log directory {} is empty, but {} shows that {server} has run before. With a new log, it would forget \
          its votes and the entries that it acknowledged. If the log is on a disk that is not mounted, mount it. If \
-         the log is lost, remove {server} from the cluster and add it under a new name: `ctl member remove \
-         {server}`, then `ctl member add`",
+         the log is lost, remove {server} from the cluster and add it under a new name: `raftlab client member remove \
+         {server}`, then `raftlab client member add`",
         log_dir.display(), data_dir.display()
     )]
     LogGone {
@@ -97,10 +97,10 @@ pub enum EndError {
          If it has run like this for a while, acknowledged writes may already be lost.\n\n\
          If its disk is not mounted, mount it and start {server} again. Otherwise replace it.\n\
          NEW is a name that this cluster has never used:\n  \
-         ctl member remove {server}\n  \
-         ctl member add NEW --learner --peer {peer}{http}\n  \
-         node FLAGS_OF_{server} --name NEW --data-dir EMPTY_DIR --initial-cluster-state existing\n  \
-         ctl member promote NEW\n\n\
+         raftlab client member remove {server}\n  \
+         raftlab client member add NEW --learner --peer {peer}{http}\n  \
+         raftlab-server FLAGS_OF_{server} --name NEW --data-dir EMPTY_DIR --initial-cluster-state existing\n  \
+         raftlab client member promote NEW\n\n\
          That needs a majority of intact servers. If there is none, accept the loss:\n\
          start all servers once with --unsafe-forget-peers.",
         server = .0.server, peer = .1.peer, http = .1.http.map_or(String::new(), |http| format!(" --http {http}"))
@@ -145,7 +145,7 @@ pub enum ChaosError {
     NotOffered,
     /// The request does not carry the token for fault injection.
     #[error(
-        "the request has no valid token for fault injection: use `ctl fault` or `lab chaos`, which derive it from \
+        "the request has no valid token for fault injection: use `raftlab do`, which derives it from \
          the cluster's key"
     )]
     NoToken,

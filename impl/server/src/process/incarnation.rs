@@ -8,8 +8,9 @@ use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use raftlab_node::disk::replace_file;
+
 use super::StartError;
-use super::initial_members::replace_file;
 
 /// Name of the file in the data directory that contains the latest incarnation number.
 const FILE: &str = "incarnation";
@@ -37,6 +38,6 @@ pub fn next(data_dir: &Path) -> Result<u64, StartError> {
     let clock = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_micros();
     let clock = u64::try_from(clock).unwrap_or(0);
     let next = last.map(|last| clock.max(last.saturating_add(1)));
-    let saved = next.and_then(|next| replace_file(&path, &next.to_string()).map(|()| next));
+    let saved = next.and_then(|next| replace_file(&path, format!("{next}\n")).map(|()| next));
     saved.map_err(|error| StartError::Directory { path, error })
 }

@@ -6,11 +6,11 @@
 //! starts must name the same ones.
 
 use std::fs;
-use std::io::{self, ErrorKind, Write};
+use std::io::ErrorKind;
 use std::path::Path;
 
 use raftlab_core::{Config, NodeId};
-use raftlab_node::disk::FaultyDirectory;
+use raftlab_node::disk::{FaultyDirectory, replace_file};
 use raftlab_node::wal;
 
 use super::StartError;
@@ -31,7 +31,7 @@ pub fn check(data_dir: &Path, config: &Config, allow_others: bool) -> Result<(),
     match fs::read_to_string(&path) {
         Ok(first) if first.trim() == members || allow_others => Ok(()),
         Ok(first) => Err(StartError::OtherMembers { first: first.trim().to_string(), now: members }),
-        Err(error) if error.kind() == ErrorKind::NotFound => replace_file(&path, &members).map_err(failed),
+        Err(error) if error.kind() == ErrorKind::NotFound => replace_file(&path, members + "\n").map_err(failed),
         Err(error) => Err(failed(error)),
     }
 }
@@ -56,14 +56,4 @@ pub fn check_log(
         return Err(StartError::LogGone { server, log_dir, data_dir });
     }
     Ok(())
-}
-
-/// Replaces a small file atomically and durably.
-pub fn replace_file(path: &Path, text: &str) -> io::Result<()> {
-    let temporary = path.with_extension("tmp");
-    let mut file = fs::File::create(&temporary)?;
-    writeln!(file, "{text}")?;
-    file.sync_all()?;
-    fs::rename(&temporary, path)?;
-    fs::File::open(path.parent().unwrap_or(Path::new(".")))?.sync_all()
 }

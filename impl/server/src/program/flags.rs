@@ -1,4 +1,4 @@
-//! Command line flags of the program `node`. A flag that means the same as in etcd has etcd's name.
+//! Command line flags of the program `raftlab-server`. A flag that means the same as in etcd has etcd's name.
 
 use std::hash::{BuildHasher, RandomState};
 use std::net::{IpAddr, SocketAddr};
@@ -24,7 +24,7 @@ const HTTP_THREADS_MAX: usize = 4;
 /// Run one server of a raftlab cluster
 #[derive(Clone, Debug, Parser)]
 #[expect(clippy::struct_excessive_bools, reason = "each flag is independent of the others")]
-#[command(name = "node", version, max_term_width = 120, override_usage = USAGE, after_help = EXITS)]
+#[command(name = "raftlab-server", version, max_term_width = 120, override_usage = USAGE, after_help = EXITS)]
 #[command(args_override_self = true)]
 pub struct Flags {
     /// Name of this server: n1, n2, … A server that lost its disk must come back under a new name
@@ -73,7 +73,7 @@ pub struct Flags {
     /// Whether writes to the write-ahead log are synced to disk
     #[arg(long, value_enum, default_value_t, value_name = "WHEN")]
     pub fsync: Fsync,
-    /// Record every input of the Raft core in this directory, for `lab report`
+    /// Record every input of the Raft core in this directory, for `raftlab report`
     #[arg(long, value_name = "DIR")]
     pub record: Option<PathBuf>,
     /// Format of log messages on stderr
@@ -108,7 +108,7 @@ pub struct Flags {
 pub struct RaftFlags(pub Protocol);
 
 /// Required flags. The usage line that is generated from them does not fit into 80 columns.
-const USAGE: &str = "node [OPTIONS] --name <NAME> --data-dir <DIR> --listen-peer <ADDRESS>\n            \
+const USAGE: &str = "raftlab-server [OPTIONS] --name <NAME> --data-dir <DIR> --listen-peer <ADDRESS>\n            \
                      --listen-http <ADDRESS> --initial-cluster <n1=ADDRESS,…>";
 
 const EXITS: &str = "Exit codes: 0 stopped by Ctrl-C or SIGTERM · 2 invalid flags · 65 damaged log, lost data or wrong key file \
@@ -120,7 +120,7 @@ pub enum ClusterState {
     /// Bootstrap a new cluster from the servers in --initial-cluster.
     #[default]
     New,
-    /// Join an existing cluster. `ctl member add` adds this server, before or after it starts.
+    /// Join an existing cluster. `raftlab client member add` adds this server, before or after it starts.
     Existing,
 }
 

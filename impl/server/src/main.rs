@@ -1,4 +1,4 @@
-//! The program `node`: one server of a raftlab cluster.
+//! The program `raftlab-server`: one server of a raftlab cluster.
 
 use std::process::ExitCode;
 

@@ -1,9 +1,10 @@
-//! Tests of the program `ctl` against stubs.
+//! Tests of the commands of `raftlab client` against stubs.
 
 use std::net::TcpListener;
 use std::path::PathBuf;
-use std::process::{Command, Stdio};
 
+use clap::Parser;
+use raftlab_client::commands::{Cli, execute};
 use raftlab_core::{Entry, Index, LogId, NodeId, Payload, Term, Write};
 use raftlab_node::api::Code;
 use raftlab_node::disk::Directory;
@@ -21,17 +22,20 @@ struct Finished {
     stderr: String,
 }
 
-fn ctl(endpoints: &str, arguments: &[&str]) -> Finished {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_ctl"));
-    command.args(arguments).env("RAFTLAB_ENDPOINTS", endpoints).env("NO_COLOR", "1").stdin(Stdio::null());
-    let output = command.output().unwrap();
+fn run(endpoints: &str, arguments: &[&str]) -> Finished {
+    let (mut stdout, mut stderr) = (Vec::new(), Vec::new());
+    let (exit, error) = match Cli::try_parse_from(["client"].iter().chain(arguments)) {
+        Ok(cli) => execute(cli, || Some(endpoints.into()), &mut stdout, &mut stderr)
+            .map_or_else(|failure| (failure.exit.into(), format!("error: {failure}\n")), |()| (0, String::new())),
+        Err(error) => (error.exit_code(), error.to_string()),
+    };
     let text = |bytes| String::from_utf8(bytes).unwrap();
-    Finished { exit: output.status.code(), stdout: text(output.stdout), stderr: text(output.stderr) }
+    Finished { exit: Some(exit), stdout: text(stdout), stderr: text(stderr) + &error }
 }
 
 /// Runs a command that must succeed, and returns its output.
 fn done(cluster: &Cluster, arguments: &[&str]) -> String {
-    let finished = ctl(&cluster.endpoints(), arguments);
+    let finished = run(&cluster.endpoints(), arguments);
     assert_eq!(finished.exit, Some(0), "{arguments:?}: {finished:?}");
     finished.stdout
 }
@@ -64,16 +68,16 @@ fn put_get_cas_and_del_work() {
     assert_eq!(done(&cluster, &["del", "a"]), "0\n");
     assert_eq!(done(&cluster, &["get", "a"]), "");
     let put = document(&cluster, &["put", "a", "4"]);
-    assert_eq!(put, json!({"schema": "raftlab-put/1", "revision": 5, "existed": false, "repeated": false}));
+    assert_eq!(put, json!({"revision": 5, "existed": false, "repeated": false}));
     let get = document(&cluster, &["get", "a"]);
-    assert_eq!(get, json!({"schema": "raftlab-get/1", "key": "a", "value": "4", "revision": 5}));
+    assert_eq!(get, json!({"value": "4", "revision": 5}));
 }
 
 #[test]
 fn an_unknown_outcome_is_reported_in_one_line() {
     let cluster = Cluster::start(1);
     cluster.state().failures.push_back(Fault::BreakDone);
-    let finished = ctl(&cluster.endpoints(), &["put", "a", "1", "--no-session"]);
+    let finished = run(&cluster.endpoints(), &["put", "a", "1", "--no-session"]);
     assert_eq!((finished.exit, finished.stdout.as_str()), (Some(75), ""));
     let message = "error: the outcome is unknown, the request may have taken effect or may still do so: lost the \
                    connection to ";
@@ -91,7 +95,7 @@ fn an_unknown_outcome_is_reported_in_one_line() {
 fn each_error_has_its_exit_code() {
     let short = ["--timeout", "100ms"];
     let check_exit = |endpoints: &str, arguments: &[&str], exit: i32, message: &str| {
-        let finished = ctl(endpoints, arguments);
+        let finished = run(endpoints, arguments);
         assert_eq!(
             (finished.exit, finished.stdout.as_str()),
             (Some(exit), ""),
@@ -126,11 +130,11 @@ fn each_error_has_its_exit_code() {
 
 #[test]
 fn a_closed_stdout_is_not_an_error() {
-    let (reader, writer) = std::io::pipe().unwrap();
+    let (reader, mut writer) = std::io::pipe().unwrap();
     drop(reader);
-    let mut command = Command::new(env!("CARGO_BIN_EXE_ctl"));
-    let output = command.arg("man").stdout(writer).stderr(Stdio::piped()).output().unwrap();
-    assert_eq!((output.status.code(), output.stderr), (Some(0), Vec::new()));
+    let (cluster, mut stderr) = (Cluster::start(1), Vec::new());
+    let result = execute(Cli::parse_from(["client", "put", "a", "1"]), || Some(cluster.endpoints()), &mut writer, &mut stderr);
+    assert_eq!((result, stderr), (Ok(()), Vec::new()));
 }
 
 #[test]
@@ -157,19 +161,19 @@ fn a_server_that_does_not_catch_up_stays_a_learner() {
     let cluster = Cluster::start(3);
     cluster.state().behind = usize::MAX;
     let add = ["member", "add", "n4", "--peer", "127.0.0.1:7004", "--wait", "50ms"];
-    let finished = ctl(&cluster.endpoints(), &add);
+    let finished = run(&cluster.endpoints(), &add);
     assert_eq!(finished.exit, Some(75));
     assert!(
         finished.stderr.contains("n4 has only 3 of 9 committed entries: promote it when it has caught up"),
         "{}",
         finished.stderr
     );
-    assert!(finished.stderr.contains("Try again with `ctl member promote n4`"), "{}", finished.stderr);
+    assert!(finished.stderr.contains("Try again with `raftlab client member promote n4`"), "{}", finished.stderr);
     // The same command continues where the first one stopped.
     cluster.state().behind = 0;
     assert!(done(&cluster, &add).contains("voter"));
     assert_eq!(cluster.state().members.last().unwrap(), &("n4".to_string(), "voter"));
-    let finished = ctl(&cluster.endpoints(), &add);
+    let finished = run(&cluster.endpoints(), &add);
     assert_eq!(finished.exit, Some(75));
     assert!(finished.stderr.contains("n4 is already a member"), "{}", finished.stderr);
 }
@@ -180,7 +184,7 @@ fn move_leader_waits_for_the_new_leader() {
     assert_eq!(done(&cluster, &["move-leader", "n3"]), "n3 leads in term 4\n");
     assert_eq!(cluster.state().leader, Some(2));
     cluster.state().is_transfer_lost = true;
-    let finished = ctl(&cluster.endpoints(), &["move-leader", "n1", "--timeout", "300ms"]);
+    let finished = run(&cluster.endpoints(), &["move-leader", "n1", "--timeout", "300ms"]);
     assert_eq!((finished.exit, finished.stdout.as_str()), (Some(75), ""));
     assert!(finished.stderr.contains("leadership did not move to n1 within 0.3 s"), "{}", finished.stderr);
 }
@@ -189,19 +193,18 @@ fn move_leader_waits_for_the_new_leader() {
 fn endpoint_status_and_health_work() {
     let cluster = Cluster::start(3);
     let all = document(&cluster, &["endpoint", "status"]);
-    assert_eq!(all["schema"], "raftlab-status/1");
     let roles: Vec<_> =
         all["servers"].as_array().unwrap().iter().map(|server| server["status"]["role"].clone()).collect();
     assert_eq!(roles, ["leader", "follower", "follower"]);
     // One endpoint is enough to find all members.
     let one = cluster.addresses()[1].to_string();
-    let finished = ctl(&one, &["endpoint", "health", "--cluster", "-w", "simple"]);
+    let finished = run(&one, &["endpoint", "health", "--cluster", "-w", "simple"]);
     assert_eq!((finished.exit, finished.stdout.lines().count()), (Some(0), 3), "{finished:?}");
     assert!(finished.stdout.lines().all(|line| line.contains("\thealthy\t")));
     // If the other servers do not know the client address of a member, it must be among the endpoints.
     cluster.state().are_addresses_unknown = true;
     let two = format!("{one},{}", cluster.addresses()[2]);
-    let finished = ctl(&two, &["endpoint", "health", "--cluster", "-w", "simple"]);
+    let finished = run(&two, &["endpoint", "health", "--cluster", "-w", "simple"]);
     assert_eq!(
         (finished.exit, finished.stdout.matches("\thealthy\t").count()),
         (Some(69), 2),
@@ -209,10 +212,10 @@ fn endpoint_status_and_health_work() {
     );
     assert!(finished.stdout.starts_with("n1\tunhealthy\t"), "{finished:?}");
     cluster.state().leader = None;
-    let finished = ctl(&one, &["endpoint", "health"]);
+    let finished = run(&one, &["endpoint", "health"]);
     assert_eq!(finished.exit, Some(69));
     assert!(finished.stdout.contains("no leader is known"), "{}", finished.stdout);
-    let finished = ctl(&format!("{one},{}", unused_address()), &["endpoint", "status"]);
+    let finished = run(&format!("{one},{}", unused_address()), &["endpoint", "status"]);
     assert_eq!(finished.exit, Some(69));
     assert!(
         finished.stdout.contains("n2") && finished.stdout.contains("cannot reach"),
@@ -227,7 +230,7 @@ fn a_snapshot_is_saved_completely_or_not_at_all() {
     cluster.state().leader = Some(1);
     let file = dir.join("saved");
     let path = file.to_str().unwrap();
-    let finished = ctl(&cluster.endpoints(), &["snapshot", "save", path]);
+    let finished = run(&cluster.endpoints(), &["snapshot", "save", path]);
     assert_eq!(finished.exit, Some(65), "an invalid snapshot is not saved: {finished:?}");
     assert!(!file.exists());
     let bytes = kv::Store::default().snapshot();
@@ -237,7 +240,7 @@ fn a_snapshot_is_saved_completely_or_not_at_all() {
     assert_eq!(std::fs::read(&file).unwrap(), bytes);
     assert_eq!(std::fs::read_dir(&dir).unwrap().count(), 1);
     assert_eq!(cluster.state().snapshots_by.last(), Some(&1), "the leader sends the snapshot");
-    let finished = ctl(&cluster.endpoints(), &["snapshot", "save", "/nowhere/at/all"]);
+    let finished = run(&cluster.endpoints(), &["snapshot", "save", "/nowhere/at/all"]);
     assert_eq!(finished.exit, Some(74), "{finished:?}");
     std::fs::remove_dir_all(dir).unwrap();
 }
@@ -258,16 +261,16 @@ fn wal_verify_and_dump_find_damage() {
         .unwrap();
     wal.write(&[Write::Log { after: Index(2), entries: vec![entry(3, put(&"long".repeat(100)))] }]).unwrap();
     let data_dir = dir.to_str().unwrap();
-    let in_use = ctl("", &["wal", "verify", data_dir]);
+    let in_use = run("", &["wal", "verify", data_dir]);
     assert_eq!(in_use.exit, Some(75), "{in_use:?}");
     assert!(in_use.stderr.contains("is in use by another process"), "{in_use:?}");
     drop(wal);
 
-    let good = ctl("", &["wal", "verify", data_dir]);
+    let good = run("", &["wal", "verify", data_dir]);
     assert_eq!(good.exit, Some(0), "{good:?}");
     assert!(good.stdout.starts_with("good: n3 of cluster 000000000000000000000000000000c1; "), "{good:?}");
     assert!(good.stdout.ends_with("; term 2, last entry 3@2\n"), "{good:?}");
-    let dump = ctl("", &["wal", "dump", log.to_str().unwrap()]);
+    let dump = run("", &["wal", "dump", log.to_str().unwrap()]);
     let lines: Vec<_> = dump.stdout.lines().collect();
     assert_eq!(lines.len(), 4, "{dump:?}");
     assert!(lines[1].ends_with("\t#2\tterm 2 vote n3"), "{}", lines[1]);
@@ -279,24 +282,24 @@ fn wal_verify_and_dump_find_damage() {
     let mut bytes = std::fs::read(&path).unwrap();
     bytes[offset.parse::<usize>().unwrap() + 20] ^= 0x40;
     std::fs::write(&path, bytes).unwrap();
-    let bad = ctl("", &["wal", "verify", data_dir]);
+    let bad = run("", &["wal", "verify", data_dir]);
     assert_eq!((bad.exit, bad.stdout.as_str()), (Some(65), ""));
     assert!(bad.stderr.contains(&format!("{file} is damaged at byte {offset}, in record 3: ")), "{bad:?}");
-    let bad = ctl("", &["wal", "verify", data_dir, "-w", "json"]);
+    let bad = run("", &["wal", "verify", data_dir, "-w", "json"]);
     let document: Value = serde_json::from_str(&bad.stdout).unwrap();
     assert_eq!((&document["good"], &document["record"]), (&json!(false), &json!(3)));
     assert_eq!(document["offset"].to_string(), offset);
-    let dump = ctl("", &["wal", "dump", data_dir]);
+    let dump = run("", &["wal", "dump", data_dir]);
     assert_eq!(
         (dump.exit, dump.stdout.lines().count()),
         (Some(65), 2),
         "the records before the damage: {dump:?}"
     );
-    let none = ctl("", &["wal", "verify", "/nowhere/at/all"]);
+    let none = run("", &["wal", "verify", "/nowhere/at/all"]);
     assert_eq!(none.exit, Some(74), "{none:?}");
     std::fs::remove_dir_all(&dir).unwrap();
     std::fs::create_dir_all(&dir).unwrap();
-    let empty = ctl("", &["wal", "verify", data_dir]);
+    let empty = run("", &["wal", "verify", data_dir]);
     assert_eq!(empty.exit, Some(65), "{empty:?}");
     assert!(empty.stderr.contains("contains no log"), "{empty:?}");
     assert_eq!(std::fs::read_dir(&dir).unwrap().count(), 0);
@@ -307,18 +310,10 @@ fn wal_verify_and_dump_find_damage() {
 fn watch_prints_the_events_of_all_servers() {
     let cluster = Cluster::start(2);
     let one = cluster.addresses()[0].to_string();
-    let finished = ctl(&one, &["watch", "--cluster", "--count", "2"]);
+    let finished = run(&one, &["watch", "--cluster", "--count", "2"]);
     assert_eq!(finished.exit, Some(0), "{finished:?}");
     let mut lines: Vec<_> = finished.stdout.lines().collect();
     lines.sort_unstable();
     let line = |server: &str| format!("14:03:07.120406\t{server}\tterm 4\tleader\tn1 leads");
     assert_eq!(lines, [line("n1"), line("n2")]);
-}
-
-#[test]
-fn completions_and_the_manual_page_are_printed() {
-    let finished = ctl("", &["completions", "bash"]);
-    assert!(finished.exit == Some(0) && finished.stdout.contains("move-leader"), "{finished:?}");
-    let finished = ctl("", &["man"]);
-    assert!(finished.exit == Some(0) && finished.stdout.contains(".TH ctl 1"), "{finished:?}");
 }

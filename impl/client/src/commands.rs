@@ -1,0 +1,182 @@
+//! The commands of `raftlab client`, which read, write and administer a cluster. They are named after those of
+//! `etcdctl`.
+//!
+//! Results go to stdout, everything else to stderr. A command that fails prints one error message, and its exit code
+//! tells the type of the error. If the outcome of a write is unknown, the message says so: the client never guesses.
+
+mod args;
+mod endpoint;
+mod kv;
+mod member;
+mod wal;
+mod watch;
+
+use std::ffi::OsString;
+use std::hash::{BuildHasher, RandomState};
+use std::io::{self, ErrorKind, Write};
+use std::net::SocketAddr;
+use std::process::ExitCode;
+use std::time::Duration;
+
+use clap::Parser;
+use comfy_table::{Table, presets};
+use raftlab_node::api::Code;
+use raftlab_units::untrusted::printable;
+use raftlab_units::{Failure, exit};
+use serde::Serialize;
+
+pub use self::args::Cli;
+use self::args::{Command, Common, EndpointCommand, SnapshotCommand, WalCommand, WriteOut};
+use crate::client::{self, Client, EndpointError, Options, Reason, Server, endpoints};
+
+/// Endpoint if nothing names one.
+const DEFAULT_ENDPOINT: &str = "127.0.0.1:9001";
+
+/// Maximum time for one server to respond.
+const ATTEMPT_MAX: Duration = Duration::from_secs(2);
+
+/// Flags, servers and output of one command.
+struct Context<'a> {
+    flags: Common,
+    /// Client addresses of the servers. Empty for a command that needs none.
+    endpoints: Vec<SocketAddr>,
+    stdout: &'a mut dyn Write,
+    stderr: &'a mut dyn Write,
+}
+
+/// Runs a command line, and returns its exit code. The first argument is the program's name. `default_endpoints` is
+/// called if the command needs servers, and neither a flag nor the environment names them.
+pub fn run(
+    arguments: impl IntoIterator<Item = OsString>,
+    default_endpoints: impl FnOnce() -> Option<String>,
+) -> ExitCode {
+    match execute(Cli::parse_from(arguments), default_endpoints, &mut io::stdout(), &mut io::stderr()) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(failure) => {
+            eprintln!("error: {}", printable(&failure.message));
+            ExitCode::from(failure.exit)
+        }
+    }
+}
+
+/// Runs a parsed command line. See [`run`].
+///
+/// # Errors
+///
+/// Returns why the command failed. It is no error if the reader of `stdout` closes it, as `head` does.
+pub fn execute(
+    Cli { command, common: flags }: Cli,
+    default_endpoints: impl FnOnce() -> Option<String>,
+    stdout: &mut dyn Write,
+    stderr: &mut dyn Write,
+) -> Result<(), Failure> {
+    let mut context = Context { flags, endpoints: Vec::new(), stdout, stderr };
+    if !matches!(command, Command::Wal(_)) {
+        let list = context.flags.endpoints.clone().or_else(default_endpoints);
+        context.endpoints = endpoints(list.as_deref().unwrap_or(DEFAULT_ENDPOINT))?;
+    }
+    // One thread is enough for a program that mostly waits.
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    let runtime = runtime.map_err(|error| Failure::io(format!("cannot start the runtime: {error}")))?;
+    match runtime.block_on(context.dispatch(command)) {
+        Err(Failure { exit: exit::OK, .. }) => Ok(()),
+        result => result,
+    }
+}
+
+impl Context<'_> {
+    async fn dispatch(&mut self, command: Command) -> Result<(), Failure> {
+        match command {
+            Command::Put { key, value } => self.put(&key, &value).await,
+            Command::Get { key, consistency } => self.get(&key, consistency).await,
+            Command::Cas { key, value, expected, .. } => self.cas(&key, expected, value).await,
+            Command::Del { key } => self.delete(&key).await,
+            Command::Endpoint(EndpointCommand::Status) => self.status().await,
+            Command::Endpoint(EndpointCommand::Health) => self.health().await,
+            Command::Member(command) => self.member(command).await,
+            Command::MoveLeader { to } => self.move_leader(to).await,
+            Command::Snapshot(SnapshotCommand::Save { file }) => self.save_snapshot(&file).await,
+            Command::Wal(WalCommand::Dump { dir }) => self.dump(&dir),
+            Command::Wal(WalCommand::Verify { dir }) => self.verify(&dir),
+            Command::Watch { count } => self.watch(count).await,
+        }
+    }
+
+    /// Returns a client of the cluster.
+    fn client(&self) -> Result<Client, EndpointError> {
+        let (timeout, in_session) = (self.flags.timeout, !self.flags.no_session);
+        let (attempt_timeout, seed) = (timeout.min(ATTEMPT_MAX), RandomState::new().hash_one(()));
+        Client::new(&self.endpoints, Options { timeout, attempt_timeout, in_session, seed, ..Options::default() })
+    }
+
+    /// Returns a connection to one server.
+    fn server(&self, address: SocketAddr) -> Server {
+        Server::new(address, self.flags.timeout)
+    }
+
+    fn is_json(&self) -> bool {
+        self.flags.write_out == WriteOut::Json
+    }
+
+    /// Prints a result on stdout, as text or as JSON on one line. It may come from other clients or from a damaged log,
+    /// so control characters are escaped.
+    fn print(&mut self, json: impl Serialize, text: &str) -> Result<(), Failure> {
+        let text = if self.is_json() { serde_json::json!(json).to_string() } else { text.to_string() };
+        writeln!(self.stdout, "{}", printable(&text)).map_err(|error| Failure {
+            exit: if error.kind() == ErrorKind::BrokenPipe { exit::OK } else { exit::IO },
+            message: format!("cannot print the result: {error}"),
+        })
+    }
+
+    /// Prints several results: as a table, as lines, or as JSON. `columns` are separated by commas.
+    fn print_rows(&mut self, json: impl Serialize, columns: &str, rows: &[Vec<String>]) -> Result<(), Failure> {
+        let text = if self.flags.write_out == WriteOut::Table {
+            let mut table = Table::new();
+            table.load_preset(presets::UTF8_BORDERS_ONLY).set_header(columns.split(", ")).add_rows(rows).to_string()
+        } else {
+            rows.iter().map(|row| row.join("\t")).collect::<Vec<_>>().join("\n")
+        };
+        self.print(json, &text)
+    }
+
+    /// Prints a note on stderr, unless `--quiet` is given.
+    fn note(&mut self, text: &str) {
+        if !self.flags.quiet {
+            // A closed stderr must not end the command.
+            let _ = writeln!(self.stderr, "{}", printable(text));
+        }
+    }
+}
+
+/// Returns an error that may be temporary.
+fn try_again(message: String) -> Failure {
+    Failure { exit: exit::TRY_AGAIN, message }
+}
+
+impl From<EndpointError> for Failure {
+    fn from(error: EndpointError) -> Failure {
+        Failure::usage(error.to_string())
+    }
+}
+
+impl From<Reason> for Failure {
+    fn from(reason: Reason) -> Failure {
+        let exit = match reason.code() {
+            None | Some(Code::NotLeader) => exit::UNREACHABLE,
+            Some(Code::Expired | Code::Discarded | Code::Refused) => exit::TRY_AGAIN,
+            Some(_) if reason.is_final() => exit::DATA,
+            Some(_) => exit::TRY_AGAIN,
+        };
+        Failure { exit, message: reason.to_string() }
+    }
+}
+
+impl From<client::Failure> for Failure {
+    fn from(failure: client::Failure) -> Failure {
+        let message = failure.to_string();
+        match failure {
+            client::Failure::NotDone(reason) => Failure { message, ..reason.into() },
+            client::Failure::Unknown(_) => try_again(message),
+        }
+    }
+}

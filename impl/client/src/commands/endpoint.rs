@@ -1,0 +1,121 @@
+//! `endpoint`: status and health of individual servers.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
+
+use futures_util::future::join_all;
+use raftlab_node::api::{Member, Members, StatusDocument};
+use raftlab_units::format::{float, latency};
+use raftlab_units::{Failure, exit};
+use serde_json::{Value, json};
+
+use super::Context;
+use crate::client::{Reason, Server};
+
+/// Client address of a server, or only its name if the address is unknown.
+type ServerAddress = Result<SocketAddr, String>;
+
+/// Response of one server.
+struct Response<T> {
+    endpoint: String,
+    took: Duration,
+    result: Result<T, String>,
+}
+
+impl Context<'_> {
+    /// Prints role, term, log position and disk latency of each server.
+    pub async fn status(&mut self) -> Result<(), Failure> {
+        let responses = self.query_all(async |mut server| server.status().await.map(Ok)).await?;
+        let columns = "endpoint, server, role, term, leader, commit, applied, last, base, keys, waiting, \
+                       fsync p50, fsync p99, reads, version";
+        self.print_responses(&responses, columns, |Response { result, .. }| {
+            let cells = result.as_ref().map_or_else(|error| vec![error.clone()], status_cells);
+            (json!({ "status": result.as_ref().ok() }), cells)
+        })
+    }
+
+    /// Prints whether each server can serve clients.
+    pub async fn health(&mut self) -> Result<(), Failure> {
+        let responses = self.query_all(async |mut server| server.ready().await).await?;
+        self.print_responses(&responses, "endpoint, health, took, error", |Response { took, result, .. }| {
+            let (health, took_ms) = (if result.is_ok() { "healthy" } else { "unhealthy" }, took.as_secs_f64() * 1e3);
+            let cells = vec![health.into(), latency(took_ms * 1e3), result.clone().err().unwrap_or_default()];
+            (json!({ "healthy": result.is_ok(), "took_ms": took_ms }), cells)
+        })
+    }
+
+    /// Sends a request to all selected servers at once, and returns the responses in the order of the servers.
+    async fn query_all<T>(
+        &self,
+        request: impl AsyncFn(Server) -> Result<Result<T, String>, Reason>,
+    ) -> Result<Vec<Response<T>>, Reason> {
+        let query = async |server: ServerAddress| {
+            let began = Instant::now();
+            let (endpoint, result) = match server {
+                Ok(address) => (address.to_string(), request(self.server(address)).await),
+                Err(name) => (name, Ok(Err("its client address is unknown".into()))),
+            };
+            let result = result.unwrap_or_else(|reason| Err(reason.to_string()));
+            Response { endpoint, took: began.elapsed(), result }
+        };
+        Ok(join_all(self.selected_servers().await?.into_iter().map(query)).await)
+    }
+
+    /// Prints a row for each response, and fails if one is an error. `describe` returns the JSON fields and the cells
+    /// of a response, except for its endpoint.
+    fn print_responses<T>(
+        &mut self,
+        responses: &[Response<T>],
+        columns: &str,
+        describe: impl Fn(&Response<T>) -> (Value, Vec<String>),
+    ) -> Result<(), Failure> {
+        let row = |response: &Response<T>| {
+            let (mut fields, cells) = describe(response);
+            fields["endpoint"] = json!(response.endpoint);
+            fields["error"] = json!(response.result.as_ref().err());
+            (fields, [vec![response.endpoint.clone()], cells].concat())
+        };
+        let (servers, rows): (Vec<_>, Vec<_>) = responses.iter().map(row).unzip();
+        self.print_rows(json!({ "servers": servers }), columns, &rows)?;
+        if responses.iter().any(|response| response.result.is_err()) {
+            let message = "at least one server cannot be reached, or is not healthy".into();
+            return Err(Failure { exit: exit::UNREACHABLE, message });
+        }
+        Ok(())
+    }
+
+    /// Returns the endpoints, or with `--cluster` all members of their cluster. If the member list lacks a member's
+    /// address, uses the endpoint at which that member responds.
+    pub async fn selected_servers(&self) -> Result<Vec<ServerAddress>, Reason> {
+        if !self.flags.cluster {
+            return Ok(self.endpoints.iter().copied().map(Ok).collect());
+        }
+        let members = self.members().await?.members;
+        let name = async |address: &SocketAddr| Some((self.server(*address).status().await.ok()?.server, *address));
+        let known: BTreeMap<_, _> = join_all(self.endpoints.iter().map(name)).await.into_iter().flatten().collect();
+        let address = |member: Member| member.http.or(known.get(&member.server).copied()).ok_or(member.server);
+        Ok(members.into_iter().map(address).collect())
+    }
+
+    /// Returns the members of the cluster, from the first endpoint that responds.
+    pub async fn members(&self) -> Result<Members, Reason> {
+        let mut members = self.server(self.endpoints[0]).members().await;
+        for endpoint in &self.endpoints[1..] {
+            if members.is_err() {
+                members = self.server(*endpoint).members().await;
+            }
+        }
+        members
+    }
+}
+
+fn status_cells(status: &StatusDocument) -> Vec<String> {
+    let leader = status.leader.clone().unwrap_or("none".into());
+    let mut cells = vec![status.server.clone(), status.role.to_string(), status.term.to_string(), leader];
+    let counts = [status.commit, status.applied, status.last, status.base, status.keys, status.waiting];
+    cells.extend(counts.map(|count| count.to_string()));
+    cells.extend([status.fsync_p50_us, status.fsync_p99_us].map(|us| latency(float(us))));
+    cells.extend([status.read_mode.clone(), status.version.clone()]);
+    cells
+}

@@ -1,0 +1,61 @@
+//! `put`, `get`, `cas`, `del` and `snapshot`: the contents of the store.
+
+use std::path::Path;
+
+use raftlab_node::api::Consistency;
+use raftlab_node::disk::replace_file;
+use raftlab_node::kv::Store;
+use raftlab_units::Failure;
+use raftlab_units::untrusted::printable;
+use serde_json::json;
+
+use super::Context;
+
+impl Context<'_> {
+    pub async fn put(&mut self, key: &str, value: &str) -> Result<(), Failure> {
+        let written = self.client()?.put(key, value).await?;
+        self.print(written, "OK")
+    }
+
+    pub async fn get(&mut self, key: &str, consistency: Consistency) -> Result<(), Failure> {
+        let read = self.client()?.get(key, consistency).await?;
+        let text = read.value.as_deref().unwrap_or_default();
+        if read.value.is_none() && !self.is_json() {
+            self.note(&format!("key `{key}` does not exist"));
+            return Ok(());
+        }
+        if printable(text) != text && !self.is_json() {
+            self.note("control characters are shown as \\uXXXX; `-w json` gives the exact value");
+        }
+        self.print(&read, text)
+    }
+
+    /// Writes or deletes a key if it has the expected value.
+    pub async fn cas(&mut self, key: &str, expected: Option<String>, new: Option<String>) -> Result<(), Failure> {
+        let result = self.client()?.cas(key, expected.as_deref(), new.as_deref()).await?;
+        let text = match &result.value {
+            _ if result.swapped => "swapped".to_string(),
+            Some(value) => format!("not swapped: the value is {value}"),
+            None => "not swapped: the key does not exist".to_string(),
+        };
+        self.print(result, &text)
+    }
+
+    /// Deletes a key, and prints the number of deleted keys, as `etcdctl` does.
+    pub async fn delete(&mut self, key: &str) -> Result<(), Failure> {
+        let written = self.client()?.delete(key).await?;
+        self.print(&written, &u8::from(written.existed).to_string())
+    }
+
+    /// Saves a snapshot. The file gets its name only when it is complete.
+    pub async fn save_snapshot(&mut self, file: &Path) -> Result<(), Failure> {
+        let snapshot = self.client()?.snapshot().await?;
+        let store = Store::restore(&snapshot).map_err(|error| {
+            Failure::data(format!("the server sent an invalid snapshot, which was not saved: {error}"))
+        })?;
+        replace_file(file, &snapshot).map_err(|error| Failure::at(file, &error))?;
+        let (keys, index, bytes) = (store.len(), store.applied().index.0, snapshot.len());
+        let text = format!("saved {keys} keys up to index {index} ({bytes} bytes) to {}", file.display());
+        self.print(json!({ "keys": keys, "index": index, "bytes": bytes }), &text)
+    }
+}

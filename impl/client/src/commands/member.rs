@@ -1,0 +1,106 @@
+//! `member` and `move-leader`: membership and leadership.
+
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
+
+use raftlab_node::api::{Member, MemberRequest, Members, Standing};
+use raftlab_units::Failure;
+use serde_json::json;
+
+use super::args::{AddArgs, MemberCommand};
+use super::{Context, try_again};
+use crate::client::{self, Client};
+
+/// Time between two checks whether a learner has caught up, or leadership has moved.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+impl Context<'_> {
+    /// Lists or changes the members.
+    pub async fn member(&mut self, command: MemberCommand) -> Result<(), Failure> {
+        let mut client = self.client()?;
+        let members = match command {
+            MemberCommand::List => self.members().await?,
+            MemberCommand::Add(args) => self.add(&mut client, &args).await?,
+            MemberCommand::Promote { server } => client.change(&MemberRequest::Promote { server }).await?,
+            MemberCommand::Demote { server } => client.change(&MemberRequest::Demote { server }).await?,
+            MemberCommand::Remove { server } => client.change(&MemberRequest::Remove { server }).await?,
+        };
+        let address = |address: &Option<SocketAddr>| address.map_or("unknown".into(), |known| known.to_string());
+        let row = |Member { server, standing, peer, http }: &Member| {
+            vec![server.clone(), standing.to_string(), address(peer), address(http)]
+        };
+        let rows: Vec<_> = members.members.iter().map(row).collect();
+        self.print_rows(&members, "server, standing, peer address, client address", &rows)?;
+        self.note(&format!("quorum: {}; tolerated failures: {}", members.quorum, members.tolerates));
+        Ok(())
+    }
+
+    /// Adds a server as a learner, and promotes it when it has caught up.
+    async fn add(&mut self, client: &mut Client, args: &AddArgs) -> Result<Members, Failure> {
+        let AddArgs { ref server, peer, http, learner, wait } = *args;
+        let members = match client.change(&MemberRequest::AddLearner { server: server.clone(), peer, http }).await {
+            Ok(members) => members,
+            // The request had no effect, and no promotion follows.
+            Err(failure @ client::Failure::NotDone(_)) if learner => return Err(failure.into()),
+            // The server may be a learner despite the error: this request may have taken effect, or an earlier
+            // `member add` ended before the promotion. Then continue with the promotion.
+            Err(failure) => {
+                let is_added = |member: &Member| {
+                    (&member.server, member.standing, member.peer) == (server, Standing::Learner, Some(peer))
+                };
+                let members = self.server(client.server()).members().await.ok();
+                let members = members.filter(|members| members.members.iter().any(is_added)).ok_or(failure)?;
+                self.note(&format!("{server} is already a learner"));
+                members
+            }
+        };
+        if learner {
+            return Ok(members);
+        }
+        self.note(&format!("{server} is a learner; promoting it to a voter once it has caught up"));
+        self.promote(client, server, wait).await
+    }
+
+    /// Promotes a learner, and retries until `wait` has passed. The leader may refuse for now, because the learner lacks
+    /// entries, another change is not committed yet, or the leader has not committed an entry of its own term.
+    async fn promote(&self, client: &mut Client, server: &str, wait: Duration) -> Result<Members, Failure> {
+        let deadline = Instant::now() + wait;
+        let problem = loop {
+            let reason = match client.change(&MemberRequest::Promote { server: server.into() }).await {
+                Ok(members) => return Ok(members),
+                Err(failure) => failure.into_reason(),
+            };
+            let members = self.server(client.server()).members().await.ok();
+            match members.and_then(|members| Some((members.standing(server)?, members))) {
+                Some((Standing::Voter, members)) => return Ok(members),
+                Some(_) if Instant::now() < deadline => tokio::time::sleep(POLL_INTERVAL).await,
+                Some(_) => break format!("is still a learner after {} s ({reason})", wait.as_secs_f64()),
+                // The promotion may have had no effect, but the command as a whole has had one.
+                None => break format!("was added as a learner, but its promotion failed ({reason})"),
+            }
+        };
+        Err(try_again(format!("{server} {problem}. Try again with `raftlab client member promote {server}`")))
+    }
+
+    /// Transfers leadership, and waits until it has moved.
+    pub async fn move_leader(&mut self, to: String) -> Result<(), Failure> {
+        let (mut client, timeout) = (self.client()?, self.flags.timeout);
+        let members = client.change(&MemberRequest::MoveLeader { to: to.clone() }).await?.members;
+        // The new leader is the first to know that it leads.
+        let new_leader = members.iter().find(|member| member.server == to).and_then(|member| member.http);
+        let (mut server, deadline) = (self.server(new_leader.unwrap_or(client.server())), Instant::now() + timeout);
+        loop {
+            match server.status().await {
+                Ok(status) if status.leader.as_ref() == Some(&to) => {
+                    let term = status.term;
+                    return self.print(json!({ "leader": to, "term": term }), &format!("{to} leads in term {term}"));
+                }
+                _ if Instant::now() < deadline => tokio::time::sleep(POLL_INTERVAL.min(timeout)).await,
+                Ok(_) => break,
+                Err(reason) => return Err(reason.into()),
+            }
+        }
+        let problem = format!("leadership did not move to {to} within {} s", timeout.as_secs_f64());
+        Err(try_again(format!("{problem}: check that {to} is healthy, then try again")))
+    }
+}

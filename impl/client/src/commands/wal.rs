@@ -1,0 +1,78 @@
+//! `wal`: the log of a stopped server.
+
+use std::io::ErrorKind;
+use std::path::Path;
+
+use raftlab_core::{Entry, Payload, Write};
+use raftlab_node::disk::Directory;
+use raftlab_node::kv;
+use raftlab_node::wal::{Identity, Inspected, OpenError, Record, inspect};
+use raftlab_units::Failure;
+use serde_json::json;
+
+use super::{Context, try_again};
+
+impl Context<'_> {
+    /// Checks a log, and prints what a server would recover from it.
+    pub fn verify(&mut self, dir: &Path) -> Result<(), Failure> {
+        let inspected = inspect(&open(dir)?, &mut |_| {});
+        if let Err(OpenError::Damaged { file, offset, record, what }) = &inspected
+            && self.is_json()
+        {
+            self.print(json!({ "good": false, "file": file, "offset": offset, "record": record, "what": what }), "")?;
+        }
+        let Inspected { identity, durable, recovery } = inspected?.ok_or_else(|| no_log(dir))?;
+        let Identity { server, cluster } = identity;
+        let (cluster, term, last) = (format!("{cluster:032x}"), durable.term, durable.log.last());
+        let text = format!("good: {server} of cluster {cluster}; {recovery}; term {term}, last entry {last}");
+        let json = json!({
+            "good": true, "server": server.to_string(), "cluster": cluster,
+            "term": term, "last": last.index, "recovery": recovery,
+        });
+        self.print(json, &text)
+    }
+
+    /// Prints the records of a log, up to its end or the first damage.
+    pub fn dump(&mut self, dir: &Path) -> Result<(), Failure> {
+        let mut printed = Ok(());
+        let inspected = inspect(&open(dir)?, &mut |found @ Record { file, offset, record, writes }| {
+            let writes: Vec<_> = writes.iter().map(describe).collect();
+            let line = format!("{file}\t{offset}\t#{record}\t{}", writes.join(" · "));
+            printed = printed.clone().and_then(|()| self.print(found, &line));
+        });
+        printed?;
+        if let Some(torn) = inspected?.ok_or_else(|| no_log(dir))?.recovery.torn {
+            let problem = format!("{} ends in a partial record at byte {}", torn.file, torn.offset);
+            self.note(&format!("{problem}, left by a crash: the next start removes it"));
+        }
+        Ok(())
+    }
+}
+
+/// Opens the log. `dir` is the directory of the log, or a data directory that contains it.
+fn open(dir: &Path) -> Result<Directory, Failure> {
+    let inner = dir.join("log");
+    let log = if inner.is_dir() { &inner } else { dir };
+    Directory::open_to_read(log).map_err(|error| match error.kind() {
+        ErrorKind::WouldBlock => try_again(format!("{error}: stop the server, then try again")),
+        _ => Failure::at(log, &error),
+    })
+}
+
+fn no_log(dir: &Path) -> Failure {
+    let advice = "use the data directory of a server, or the directory of its log";
+    Failure::data(format!("{} contains no log: {advice}", dir.display()))
+}
+
+/// Describes a write: `term 3 vote n1`, or `after 7: 8@3 put "a" = "1", 9@3 no-op`.
+fn describe(write: &Write) -> String {
+    let Write::Log { after, entries } = write else { return write.to_string() };
+    let entry = |Entry { id, payload }: &Entry| match payload {
+        Payload::Command(bytes) => match kv::Command::decode(bytes) {
+            Ok(command) => format!(" {id} {command}"),
+            Err(kv::Malformed) => format!(" {id} {} bytes that are not a command", bytes.0.len()),
+        },
+        _ => format!(" {id} {payload}"),
+    };
+    format!("after {after}:{}", entries.iter().map(entry).collect::<Vec<_>>().join(","))
+}

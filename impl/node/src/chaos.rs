@@ -14,15 +14,16 @@
 //! | pause | the core's thread sleeps |
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError, RwLock};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use parking_lot::{Mutex, RwLock};
 use raftlab_core::NodeId;
 use raftlab_units::DURATION_MAX;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 use serde::{Deserialize, Serialize};
+use strum::VariantArray;
 
 /// Request to inject a fault. It replaces an earlier fault of the same link, disk or clock, and stays until it is
 /// healed.
@@ -142,35 +143,28 @@ pub struct DiskFault {
     pub stall: bool,
 }
 
-macro_rules! faults {
-    ($($fault:ident $name:literal)*) => {
-        /// Kind of fault.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-        #[expect(missing_docs, reason = "the names are self-explanatory")]
-        pub enum Fault { $($fault,)* }
-
-        impl Fault {
-            /// All kinds of faults.
-            pub const ALL: &'static [Fault] = &[$(Fault::$fault),*];
-
-            /// Returns the name in metrics and reports.
-            pub const fn name(self) -> &'static str {
-                match self { $(Fault::$fault => $name,)* }
-            }
-        }
-    };
-}
-
-faults! {
-    LinkCut "link_cut"
-    LinkDrop "link_drop"
-    LinkDuplicate "link_duplicate"
-    LinkDelay "link_delay"
-    DiskSlow "disk_slow"
-    DiskStall "disk_stall"
-    Pause "pause"
-    ClockRate "clock_rate"
-    ClockJump "clock_jump"
+/// Kind of fault.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, strum::Display, VariantArray)]
+#[strum(serialize_all = "snake_case")]
+pub enum Fault {
+    /// A datagram was lost on a link that is cut.
+    LinkCut,
+    /// A datagram was dropped at random.
+    LinkDrop,
+    /// A datagram was duplicated.
+    LinkDuplicate,
+    /// A datagram was delayed.
+    LinkDelay,
+    /// A sync was delayed.
+    DiskSlow,
+    /// A sync was blocked.
+    DiskStall,
+    /// The server was paused.
+    Pause,
+    /// The server ran while its clock had the wrong speed.
+    ClockRate,
+    /// The clock jumped.
+    ClockJump,
 }
 
 /// Number of injections of one kind of fault.
@@ -184,7 +178,7 @@ pub struct FaultCount {
 
 /// Counters of injected faults, shared by all threads of a process.
 #[derive(Debug, Default)]
-pub struct FaultCounters([AtomicU64; Fault::ALL.len()]);
+pub struct FaultCounters([AtomicU64; Fault::VARIANTS.len()]);
 
 impl FaultCounters {
     /// Counts one injection of `fault`.
@@ -199,16 +193,14 @@ impl FaultCounters {
 
     /// Returns all counters, by name.
     pub fn counts(&self) -> Vec<FaultCount> {
-        let count = |fault: &Fault| FaultCount { fault: fault.name().into(), fired: self.count(*fault) };
-        Fault::ALL.iter().map(count).collect()
+        let count = |fault: &Fault| FaultCount { fault: fault.to_string(), fired: self.count(*fault) };
+        Fault::VARIANTS.iter().map(count).collect()
     }
 }
 
 /// Current state of all links of one server.
 #[derive(Debug)]
 pub struct Links {
-    /// True if any link has a fault. If not, datagrams pass without a lookup.
-    has_faults: AtomicBool,
     faults: RwLock<BTreeMap<(NodeId, bool), LinkFault>>,
     rng: Mutex<ChaCha8Rng>,
 }
@@ -237,12 +229,12 @@ impl Links {
     /// Creates links without faults. `seed` determines which datagrams later faults drop, duplicate or delay.
     pub fn new(seed: u64) -> Links {
         let rng = Mutex::new(ChaCha8Rng::seed_from_u64(seed));
-        Links { has_faults: AtomicBool::new(false), faults: RwLock::default(), rng }
+        Links { faults: RwLock::default(), rng }
     }
 
     /// Replaces the faults of the link to `peer`, in the given direction.
     pub fn set(&self, peer: NodeId, direction: Direction, fault: LinkFault) {
-        let mut faults = self.faults.write().unwrap_or_else(PoisonError::into_inner);
+        let mut faults = self.faults.write();
         if direction != Direction::In {
             faults.insert((peer, true), fault);
         }
@@ -250,23 +242,16 @@ impl Links {
             faults.insert((peer, false), fault);
         }
         faults.retain(|_, fault| *fault != LinkFault::default());
-        self.has_faults.store(!faults.is_empty(), Ordering::Relaxed);
     }
 
     /// Ends all link faults.
     pub fn heal(&self) {
-        self.faults.write().unwrap_or_else(PoisonError::into_inner).clear();
-        self.has_faults.store(false, Ordering::Relaxed);
+        self.faults.write().clear();
     }
 
     /// Decides what happens to one datagram to or from `peer`, and counts the injected faults.
     pub fn delivery(&self, peer: NodeId, goes_out: bool, fired: &FaultCounters) -> Delivery {
-        if !self.has_faults.load(Ordering::Relaxed) {
-            return Delivery::Immediate;
-        }
-        let faults = self.faults.read().unwrap_or_else(PoisonError::into_inner);
-        let Some(link) = faults.get(&(peer, goes_out)).copied() else { return Delivery::Immediate };
-        drop(faults);
+        let Some(link) = self.faults.read().get(&(peer, goes_out)).copied() else { return Delivery::Immediate };
         if link.cut {
             fired.increment(Fault::LinkCut);
             return Delivery::Lost;
@@ -290,7 +275,7 @@ impl Links {
 
     /// Describes all active faults, one line per link and direction.
     pub fn describe(&self) -> Vec<String> {
-        let faults = self.faults.read().unwrap_or_else(PoisonError::into_inner);
+        let faults = self.faults.read();
         let line = |(&(peer, goes_out), fault): (&(NodeId, bool), &LinkFault)| {
             let preposition = if goes_out { "to" } else { "from" };
             if fault.cut {
@@ -306,7 +291,7 @@ impl Links {
 
     /// Returns a random number from 0 up to, but not including, 1.
     fn random_fraction(&self) -> f64 {
-        f64::from(self.rng.lock().unwrap_or_else(PoisonError::into_inner).next_u32())
+        f64::from(self.rng.lock().next_u32())
             / (f64::from(u32::MAX) + 1.0)
     }
 

@@ -6,7 +6,7 @@
 use raftlab_core::{Span, Time};
 
 /// Normal speed of the clock, in parts per million of real time.
-const TRUE_RATE_PPM: u64 = 1_000_000;
+pub const TRUE_RATE_PPM: u64 = 1_000_000;
 
 /// Maximum speed: 100 times real time.
 const RATE_PPM_MAX: u64 = 100 * TRUE_RATE_PPM;

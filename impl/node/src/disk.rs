@@ -14,7 +14,7 @@ use std::io;
 
 pub use directory::{Directory, LOCK, PROFILE, create_durably, replace_file};
 pub use memory::{Fault, MemoryDisk};
-pub use profile::{FaultyDirectory, SharedDiskFault};
+pub use profile::SharedDiskFault;
 
 /// Number of bytes that the disk writes atomically.
 pub const SECTOR_BYTES: usize = 512;

@@ -51,10 +51,11 @@ use std::fmt;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write as _};
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
+use parking_lot::Mutex;
 use raftlab_core::{Config, Durable, Effects, Input, NodeId, Raft, Time};
 
 pub use self::read::{ReadError, Reader};
@@ -180,7 +181,7 @@ impl Journal {
     /// Returns the operating system's error. After that, every call fails, because the file may end with a partial
     /// record.
     pub fn flush(&mut self) -> io::Result<()> {
-        let mut buffer = self.buffer.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut buffer = self.buffer.lock();
         if self.has_failed {
             return Err(io::Error::other("an earlier write to the journal failed"));
         }
@@ -200,7 +201,7 @@ impl Journal {
     /// Returns the operating system's error.
     pub fn close(mut self) -> io::Result<()> {
         {
-            let mut buffer = self.buffer.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut buffer = self.buffer.lock();
             let steps = buffer.steps;
             buffer.begin(Kind::End);
             buffer.put(&steps);
@@ -213,7 +214,7 @@ impl Journal {
 impl Drop for Journal {
     /// Writes the remaining records. If the core panicked, the last one is the input that caused it.
     fn drop(&mut self) {
-        self.buffer.lock().unwrap_or_else(PoisonError::into_inner).seal_unfinished();
+        self.buffer.lock().seal_unfinished();
         // A destructor cannot report errors.
         let _ = self.flush();
     }
@@ -221,14 +222,14 @@ impl Drop for Journal {
 
 impl Observer for Recorder {
     fn before_recovery(&mut self, config: &Config, durable: &Durable) {
-        let mut buffer = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut buffer = self.0.lock();
         let real = (buffer.true_time)();
         buffer.begin(Kind::Begin);
         buffer.put(&(real, CoreConfig::of(config), durable));
     }
 
     fn before_step(&mut self, now: Time, input: &Input) {
-        let mut buffer = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut buffer = self.0.lock();
         let real = (buffer.true_time)();
         buffer.begin(Kind::Step);
         buffer.put(&(real, now, input));
@@ -236,14 +237,14 @@ impl Observer for Recorder {
     }
 
     fn after_step(&mut self, raft: &Raft, effects: &Effects) {
-        let mut buffer = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut buffer = self.0.lock();
         let outcome = Outcome::of(raft, effects, &mut buffer.scratch);
         buffer.put(&outcome);
         buffer.seal();
     }
 
     fn batch_taken(&mut self) {
-        let mut buffer = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut buffer = self.0.lock();
         buffer.begin(Kind::Batch);
         buffer.seal();
     }

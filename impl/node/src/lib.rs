@@ -35,7 +35,7 @@
 //! | [`traffic`], [`syncs`] | counters for network and disk |
 //! | [`metrics`] | all of these as one JSON document, and as a Prometheus page |
 //! | [`api`] | request and response bodies of the HTTP API |
-//! | [`chaos`] | fault injection |
+//! | [`chaos`], [`queue`] | fault injection, and events that are due later |
 //! | [`operation`], [`retry`], [`load`] | operations of a client, its retries, and the clients of a load |
 //!
 //! # Invariants
@@ -62,6 +62,7 @@ pub mod node;
 pub mod operation;
 pub mod peers;
 pub mod protocol;
+pub mod queue;
 pub mod replica;
 pub mod retry;
 pub mod role;

@@ -22,8 +22,6 @@ pub struct Metrics {
     pub status: Arc<Status>,
     /// Cluster id.
     pub cluster: u128,
-    /// Method of linearizable reads.
-    pub reads: ReadMode,
     /// Process id; `None` in a simulator.
     pub pid: Option<u32>,
     /// Current real time, in microseconds. Times of received datagrams use the same clock.
@@ -69,7 +67,7 @@ impl Metrics {
             members: members(status, &self.addresses),
             waiting: self.waiting,
             keys: status.keys as u64,
-            read_mode: read_mode(self.reads).into(),
+            read_mode: read_mode(status.features.reads).into(),
             fsync_p50_us,
             fsync_p99_us,
             peers: self.peers(),
@@ -87,7 +85,7 @@ impl Metrics {
                 matched: progress.match_index.0,
                 lag: self.status.last.0.saturating_sub(progress.match_index.0),
                 heard_ms_ago: heard.map(|at| self.now_us.saturating_sub(at) / 1000),
-                round_trip_us: mean.and_then(|mean| u64::try_from(mean.as_micros()).ok()),
+                round_trip_us: mean.map(raftlab_units::micros),
             }
         };
         self.status.progress.iter().map(peer).collect()

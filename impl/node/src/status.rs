@@ -1,7 +1,7 @@
 //! Status of a server at one moment: its term, role, log and configuration. Two statuses can be compared to list what
 //! changed.
 
-use raftlab_core::{Index, Membership, NodeId, Progress, Term};
+use raftlab_core::{Features, Index, Membership, NodeId, Progress, Term};
 
 use crate::event::EventKind;
 use crate::node::{Counters, Node};
@@ -48,10 +48,8 @@ pub struct Status {
     pub counters: Counters,
     /// Durations of the timers.
     pub timing: Timing,
-    /// True if pre-vote is enabled.
-    pub pre_vote: bool,
-    /// True if check-quorum is enabled: a leader without contact to a majority steps down.
-    pub check_quorum: bool,
+    /// Optional features of the core.
+    pub features: Features,
 }
 
 impl Status {
@@ -81,15 +79,16 @@ impl Status {
             keys: node.store().len(),
             counters: node.counters(),
             timing: node.timing(),
-            pre_vote: raft.config().features().pre_vote,
-            check_quorum: raft.config().features().check_quorum,
+            features: raft.config().features(),
         }
     }
 
-    /// Returns whether both statuses have the same term, role, leader and configuration.
-    pub fn is_alike(&self, other: &Status) -> bool {
-        (self.term, self.role, self.leader) == (other.term, other.role, other.leader)
-            && self.membership == other.membership
+    /// Returns whether `node` has [changes](Status::changes) since this status. That is much cheaper than a new status.
+    pub fn is_outdated(&self, node: &Node) -> bool {
+        let (raft, Counters { snapshots_installed, truncated, .. }) = (node.replica().raft(), node.counters());
+        (self.term, self.role, self.leader) != (raft.term(), Role::of(raft), raft.leader())
+            || (self.counters.snapshots_installed, self.counters.truncated) != (snapshots_installed, truncated)
+            || self.membership != *raft.membership()
     }
 
     /// Returns the events between this status and the later one, `after`.

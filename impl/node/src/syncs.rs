@@ -2,9 +2,9 @@
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use raftlab_units::micros;
 
 /// Number of recent syncs in the percentiles.
@@ -19,18 +19,10 @@ pub const SYNC_BUCKETS_US: [u64; 17] = [
 /// Histogram and recent durations of disk syncs.
 #[derive(Debug, Default)]
 pub struct SyncDurations {
-    buckets: [AtomicU64; SYNC_BUCKETS_US.len() + 1],
-    sum_us: AtomicU64,
-    recent: Mutex<VecDeque<u64>>,
-}
-
-/// Counters of the histogram.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct SyncCounts {
     /// Number of syncs in each bucket of [`SYNC_BUCKETS_US`]. One more bucket at the end is for all longer syncs.
-    pub buckets: Vec<u64>,
-    /// Total duration of all syncs, in microseconds.
-    pub sum_us: u64,
+    pub(crate) buckets: [AtomicU64; SYNC_BUCKETS_US.len() + 1],
+    pub(crate) sum_us: AtomicU64,
+    recent: Mutex<VecDeque<u64>>,
 }
 
 impl SyncDurations {
@@ -40,25 +32,16 @@ impl SyncDurations {
         let bucket = SYNC_BUCKETS_US.partition_point(|bound| *bound < micros);
         self.buckets[bucket].fetch_add(1, Ordering::Relaxed);
         self.sum_us.fetch_add(micros, Ordering::Relaxed);
-        let mut recent = self.recent.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut recent = self.recent.lock();
         if recent.len() == RECENT_SYNCS {
             recent.pop_front();
         }
         recent.push_back(micros);
     }
 
-    /// Returns the histogram since the start.
-    pub fn counts(&self) -> SyncCounts {
-        SyncCounts {
-            buckets: self.buckets.iter().map(|bucket| bucket.load(Ordering::Relaxed)).collect(),
-            sum_us: self.sum_us.load(Ordering::Relaxed),
-        }
-    }
-
     /// Returns the median and the 99th percentile of recent syncs in microseconds, or 0 before the first one.
     pub fn percentiles(&self) -> (u64, u64) {
-        let recent = self.recent.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut recent: Vec<u64> = recent.iter().copied().collect();
+        let mut recent = Vec::from(self.recent.lock().clone());
         recent.sort_unstable();
         (percentile(&recent, 50), percentile(&recent, 99))
     }

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::Mutex;
+use strum::VariantArray;
 use raftlab_core::{Body, NodeId};
 
 use crate::amnesia::Claims;
@@ -62,15 +63,15 @@ kinds! {
 /// Counters of datagrams, shared by all threads.
 #[derive(Debug, Default)]
 pub struct Traffic {
-    sent: [AtomicU64; Kind::ALL.len()],
-    received: [AtomicU64; Kind::ALL.len()],
-    sent_bytes: AtomicU64,
-    received_bytes: AtomicU64,
-    dropped: [AtomicU64; Dropped::ALL.len()],
+    pub(crate) sent: [AtomicU64; Kind::ALL.len()],
+    pub(crate) received: [AtomicU64; Kind::ALL.len()],
+    pub(crate) sent_bytes: AtomicU64,
+    pub(crate) received_bytes: AtomicU64,
+    pub(crate) dropped: [AtomicU64; Dropped::VARIANTS.len()],
     /// Datagrams dropped because too many were waiting for the core.
-    overflowed: AtomicU64,
+    pub(crate) overflowed: AtomicU64,
     /// Messages not sent, because the address is unknown or the operating system reported an error.
-    unsent: AtomicU64,
+    pub(crate) unsent: AtomicU64,
     peers: Mutex<BTreeMap<NodeId, Peer>>,
 }
 
@@ -96,7 +97,7 @@ pub struct Peer {
 impl Traffic {
     /// Returns the header of the next datagram to `peer`.
     pub fn next(&self, peer: NodeId, claims: Claims, now: u64) -> Header {
-        let mut peers = self.peers();
+        let mut peers = self.peers.lock();
         let peer = peers.entry(peer).or_default();
         peer.sequence += 1;
         Header {
@@ -127,7 +128,7 @@ impl Traffic {
             self.received[Kind::of(&message.body) as usize].fetch_add(1, Ordering::Relaxed);
         }
         self.received_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
-        let mut peers = self.peers();
+        let mut peers = self.peers.lock();
         let peer = peers.entry(received.from).or_default();
         let arrival = peer.arrivals.note(received.incarnation, received.header.sequence);
         match arrival {
@@ -152,7 +153,7 @@ impl Traffic {
 
     /// Returns whether to log now why a datagram of `peer` was dropped: at most once a minute for each peer.
     pub fn explain(&self, peer: NodeId, now: u64) -> bool {
-        let mut peers = self.peers();
+        let mut peers = self.peers.lock();
         let explained_at = &mut peers.entry(peer).or_default().explained_at;
         let is_time = explained_at.is_none_or(|last| now.saturating_sub(last) >= EXPLANATION_INTERVAL);
         if is_time {
@@ -171,46 +172,8 @@ impl Traffic {
         self.overflowed.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Returns the number of messages sent, by kind.
-    pub fn sent_by_kind(&self) -> impl Iterator<Item = (&'static str, u64)> + '_ {
-        by_name(Kind::ALL.iter().map(|kind| kind.name()), &self.sent)
-    }
-
-    /// Returns the number of messages received, by kind.
-    pub fn received_by_kind(&self) -> impl Iterator<Item = (&'static str, u64)> + '_ {
-        by_name(Kind::ALL.iter().map(|kind| kind.name()), &self.received)
-    }
-
-    /// Returns the number of messages of one kind that were received.
-    pub fn received_of(&self, kind: Kind) -> u64 {
-        self.received[kind as usize].load(Ordering::Relaxed)
-    }
-
-    /// Returns the number of dropped datagrams, by reason. `overflow` means that too many were waiting for the core.
-    pub fn dropped_by_reason(&self) -> impl Iterator<Item = (&'static str, u64)> + '_ {
-        let dropped = by_name(Dropped::ALL.iter().map(|why| why.name()), &self.dropped);
-        dropped.chain([("overflow", self.overflowed.load(Ordering::Relaxed))])
-    }
-
-    /// Returns the number of bytes sent, of bytes received, and of messages that could not be sent.
-    pub fn totals(&self) -> (u64, u64, u64) {
-        let load = |count: &AtomicU64| count.load(Ordering::Relaxed);
-        (load(&self.sent_bytes), load(&self.received_bytes), load(&self.unsent))
-    }
-
     /// Returns the state of each peer.
     pub fn by_peer(&self) -> BTreeMap<NodeId, Peer> {
-        self.peers().clone()
+        self.peers.lock().clone()
     }
-
-    fn peers(&self) -> MutexGuard<'_, BTreeMap<NodeId, Peer>> {
-        self.peers.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-fn by_name<'a>(
-    names: impl Iterator<Item = &'static str> + 'a,
-    counts: &'a [AtomicU64],
-) -> impl Iterator<Item = (&'static str, u64)> + 'a {
-    names.zip(counts.iter().map(|count| count.load(Ordering::Relaxed)))
 }

@@ -126,36 +126,32 @@ pub struct Received {
     pub message: Option<Message>,
 }
 
-macro_rules! reasons {
-    ($($reason:ident $name:literal $doc:literal)*) => {
         /// Reason why a datagram was dropped.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-        pub enum Dropped { $(#[doc = $doc] $reason,)* }
-
-        impl Dropped {
-            /// All reasons, in the order in which they are checked.
-            pub const ALL: &'static [Dropped] = &[$(Dropped::$reason),*];
-
-            /// Returns the name in metrics.
-            pub const fn name(self) -> &'static str {
-                match self { $(Dropped::$reason => $name,)* }
-            }
-        }
-    };
-}
-
-reasons! {
-    Short "short" "The datagram is too short."
-    NotOurs "not_ours" "The datagram does not start with `raft`."
-    OtherCluster "other_cluster" "The datagram is from another cluster."
-    OtherReceiver "other_receiver" "The datagram is for another server."
-    OtherVersion "other_version" "The datagram has another version of the wire format."
-    WrongSeal "wrong_seal" "The authentication tag is wrong: the sender has another key, or the datagram was changed."
-    OwnName "own_name" "The datagram names this server as its sender."
-    Malformed "malformed" "The datagram contains no valid message."
-    Replayed "replayed" "The datagram has arrived before, or is too old to be checked."
-    OtherIncarnation "other_incarnation" "The datagram is for another incarnation of this server."
-    LostData "lost_data" "The sender has not shown that it still has the writes that it announced before."
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, strum::Display, strum::VariantArray)]
+#[strum(serialize_all = "snake_case")]
+pub enum Dropped {
+    /// The datagram is too short.
+    Short,
+    /// The datagram does not start with `raft`.
+    NotOurs,
+    /// The datagram is from another cluster.
+    OtherCluster,
+    /// The datagram is for another server.
+    OtherReceiver,
+    /// The datagram has another version of the wire format.
+    OtherVersion,
+    /// The authentication tag is wrong: the sender has another key, or the datagram was changed.
+    WrongSeal,
+    /// The datagram names this server as its sender.
+    OwnName,
+    /// The datagram contains no valid message.
+    Malformed,
+    /// The datagram has arrived before, or is too old to be checked.
+    Replayed,
+    /// The datagram is for another incarnation of this server.
+    OtherIncarnation,
+    /// The sender has not shown that it still has the writes that it announced before.
+    LostData,
 }
 
 impl Default for Limits {

@@ -8,6 +8,7 @@ mod journal;
 mod kv;
 mod node;
 mod peers;
+mod queue;
 mod replica;
 mod retry;
 mod syncs;

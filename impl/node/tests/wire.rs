@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use proptest::collection::vec;
 use proptest::prelude::*;
+use strum::VariantArray;
 use raftlab_core::{
     AppendResult, Body, Change, Command, Config, Durable, Entry, Index, Input, LogId, Membership, Message,
     NodeId, Payload, Raft, Round, Span, Term, Time, Timer, Voters,
@@ -274,9 +275,9 @@ fn every_reason_for_dropping_occurs() {
     assert_eq!(decode(&codec(N2, KEY), &good[..139]), Err(Dropped::Short));
     // The remaining reasons depend on earlier datagrams.
     let later = [Dropped::Replayed, Dropped::OtherIncarnation, Dropped::LostData];
-    assert_eq!([&dropped.map(|(_, reason)| reason)[..], &later].concat(), Dropped::ALL);
-    let names: BTreeSet<_> = Dropped::ALL.iter().map(|reason| reason.name()).collect();
-    assert_eq!(names.len(), Dropped::ALL.len());
+    assert_eq!([&dropped.map(|(_, reason)| reason)[..], &later].concat(), Dropped::VARIANTS);
+    let names: BTreeSet<_> = Dropped::VARIANTS.iter().map(Dropped::to_string).collect();
+    assert_eq!(names.len(), Dropped::VARIANTS.len());
 }
 
 #[test]

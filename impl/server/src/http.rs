@@ -13,17 +13,16 @@ mod members;
 mod views;
 
 use std::io;
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use axum::Router;
-use axum::body::{Body, Bytes};
-use axum::http::{HeaderValue, StatusCode, header};
+use axum::body::Bytes;
+use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
-use raftlab_core::{NodeId, ReadMode};
+use axum::{Json, Router};
+use raftlab_core::NodeId;
 use raftlab_node::api::{Code, ErrorDocument};
 use raftlab_node::metrics::Metrics;
 use raftlab_node::node::{Reply, Request, WAIT_MAX};
@@ -42,6 +41,13 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum time that a request may set as its `timeout_ms`.
 const TIMEOUT_MAX: Duration = Duration::from_micros(WAIT_MAX.0);
 
+// Error messages for the replies of the core.
+const WAS_REMOVED: &str = "was removed from this cluster, and a name is never used twice: choose a new one";
+const REPLACED: &str = "another leader overwrote the entry, so it never takes effect: send the request again";
+const BUSY: &str = "the leader has too many uncommitted entries: check that it reaches a majority, or try again later";
+const UNKNOWN: &str = "the outcome is unknown: the change may have taken effect, or may still do so";
+const TIMED_OUT: &str = "timeout: check that there is a leader, and that it reaches a majority";
+
 /// State that the request handlers share.
 #[derive(Clone, Debug)]
 pub struct App {
@@ -49,8 +55,6 @@ pub struct App {
     pub handle: Handle,
     /// ID of the cluster.
     pub cluster: u128,
-    /// Method by which the server makes reads linearizable.
-    pub reads: ReadMode,
     /// Rules that decide which connections and requests the client port accepts.
     pub access: Arc<guard::Access>,
 }
@@ -74,29 +78,12 @@ pub async fn serve(
     Ok(())
 }
 
-/// Binds the port for clients.
-///
-/// # Errors
-///
-/// Returns an error if the address is taken or not available.
-pub fn listen(address: SocketAddr) -> io::Result<std::net::TcpListener> {
-    std::net::TcpListener::bind(address)
-}
-
 fn router(app: App) -> Router {
+    let kv = async |app, body| kv::kv(app, body).await.map_err(|error| error.or_redirect("/v1/kv"));
+    let change = async |app, body| members::change(app, body).await.map_err(|error| error.or_redirect("/v1/members"));
     Router::new()
-        .route(
-            "/v1/kv",
-            post(async |app, body| {
-                kv::kv(app, body).await.unwrap_or_else(|error| error.or_redirect("/v1/kv"))
-            }),
-        )
-        .route(
-            "/v1/members",
-            get(members::list).post(async |app, body| {
-                members::change(app, body).await.unwrap_or_else(|error| error.or_redirect("/v1/members"))
-            }),
-        )
+        .route("/v1/kv", post(kv))
+        .route("/v1/members", get(members::list).post(change))
         .route("/v1/snapshot", get(views::snapshot))
         .route("/v1/chaos", get(views::faults).post(views::inject_fault))
         .route("/status", get(views::status))
@@ -111,19 +98,9 @@ fn router(app: App) -> Router {
         .with_state(app)
 }
 
-/// Returns a response with a JSON body.
-fn json(status: StatusCode, document: &impl Serialize) -> Response {
-    match serde_json::to_vec(document) {
-        Ok(bytes) => {
-            let kind = [(header::CONTENT_TYPE, HeaderValue::from_static("application/json"))];
-            (status, kind, Body::from(bytes)).into_response()
-        }
-        Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()).into_response(),
-    }
-}
-
+/// Returns a response with status 200 and a JSON body.
 fn ok(document: &impl Serialize) -> Response {
-    json(StatusCode::OK, document)
+    Json(document).into_response()
 }
 
 /// Error response to a request.
@@ -147,7 +124,7 @@ impl ErrorResponse {
 impl IntoResponse for ErrorResponse {
     fn into_response(self) -> Response {
         let status = StatusCode::from_u16(self.0.code.status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-        json(status, &self.0)
+        (status, Json(self.0)).into_response()
     }
 }
 
@@ -168,7 +145,6 @@ impl App {
         Metrics {
             status: self.handle.status(),
             cluster: self.cluster,
-            reads: self.reads,
             pid: Some(std::process::id()),
             now_us: shared.micros(),
             started_us: 0,
@@ -183,53 +159,33 @@ impl App {
         }
     }
 
-    /// Submits a request to the core, and waits for the reply. `changes` says whether the request can change
-    /// anything: if so, the outcome is unknown after a timeout.
-    async fn ask(
-        &self,
-        ask: Request,
-        changes: bool,
-        timeout_ms: Option<u64>,
-    ) -> Result<Reply, ErrorResponse> {
+    /// Submits a request to the core, and waits for the reply. After a timeout, the outcome of a change is unknown.
+    async fn ask(&self, ask: Request, timeout_ms: Option<u64>) -> Result<Reply, ErrorResponse> {
+        let changes = !matches!(ask, Request::Get(_) | Request::GetStale(_) | Request::Export);
+        let is_transfer = matches!(ask, Request::Transfer(_));
         let timeout = timeout_ms.map_or(TIMEOUT, Duration::from_millis);
         if timeout > TIMEOUT_MAX {
-            let message = format!(
-                "timeout_ms is too large: it may be at most {}, but the request has {}",
-                TIMEOUT_MAX.as_millis(),
-                timeout.as_millis()
-            );
+            let (max, asked) = (TIMEOUT_MAX.as_millis(), timeout.as_millis());
+            let message = format!("timeout_ms is too large: it may be at most {max}, but the request has {asked}");
             return Err(error_response(Code::Malformed, message));
         }
         let (sender, receiver) = oneshot::channel();
         let respond = move |reply| drop(sender.send(reply));
         self.handle.ask(ask, respond).map_err(rejected)?;
-        match tokio::time::timeout(timeout, receiver).await {
-            Ok(Ok(Reply::NotLeader(leader))) => Err(self.not_leader(leader)),
-            Ok(Ok(Reply::Transferring(to))) if !changes => Err(self.not_leader(Some(to))),
-            Ok(Ok(Reply::Replaced)) => Err(error_response(
-                Code::Replaced,
-                "another leader overwrote the entry, so it never takes effect: send the request again",
-            )),
-            Ok(Ok(Reply::Refused(reason))) => Err(error_response(Code::Refused, reason.to_string())),
-            Ok(Ok(Reply::NoPeer(to))) => {
-                Err(error_response(Code::Refused, format!("{to} cannot become leader: name another voter")))
-            }
-            Ok(Ok(Reply::Busy)) => {
-                let message = "the leader has too many uncommitted entries: check that it reaches a majority, or try \
-                               again later";
-                Err(error_response(Code::Busy, message))
-            }
-            Ok(Ok(Reply::Unknown) | Err(_)) | Err(_) if changes => Err(error_response(
-                Code::Unknown,
-                "the outcome is unknown: the change may have taken effect, or may still do so",
-            )),
-            Ok(Err(_)) => Err(error_response(Code::Stopping, "the server is stopping")),
-            Ok(Ok(Reply::Unknown)) | Err(_) => Err(error_response(
-                Code::TimedOut,
-                "timeout: check that there is a leader, and that it reaches a majority",
-            )),
-            Ok(Ok(reply)) => Ok(reply),
-        }
+        let (code, message) = match tokio::time::timeout(timeout, receiver).await.unwrap_or(Ok(Reply::Unknown)) {
+            Ok(Reply::NotLeader(leader)) => return Err(self.not_leader(leader)),
+            Ok(Reply::Transferring(to)) if !is_transfer => return Err(self.not_leader(Some(to))),
+            Ok(Reply::Refused(reason)) => (Code::Refused, reason.to_string()),
+            Ok(Reply::NoPeer(to)) => (Code::Refused, format!("{to} cannot become leader: name another voter")),
+            Ok(Reply::WasRemoved(server)) => (Code::Refused, format!("{server} {WAS_REMOVED}")),
+            Ok(Reply::Replaced) => (Code::Replaced, REPLACED.into()),
+            Ok(Reply::Busy) => (Code::Busy, BUSY.into()),
+            Ok(Reply::Unknown) | Err(_) if changes => (Code::Unknown, UNKNOWN.into()),
+            Ok(Reply::Unknown) => (Code::TimedOut, TIMED_OUT.into()),
+            Err(_) => (Code::Stopping, "the server is stopping".into()),
+            Ok(reply) => return Ok(reply),
+        };
+        Err(error_response(code, message))
     }
 
     fn not_leader(&self, leader: Option<NodeId>) -> ErrorResponse {

@@ -33,7 +33,7 @@ use std::io;
 use std::net::{SocketAddr, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{channel, sync_channel};
+use std::sync::mpsc::sync_channel;
 use std::sync::{Arc, Weak};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
@@ -41,11 +41,11 @@ use std::time::Duration;
 use raftlab_core::{Config, Message, NodeId, Span, Term, Time};
 use raftlab_node::amnesia::{Amnesia, AmnesiaGuard};
 use raftlab_node::chaos::{ChaosRequest, DiskFault, FaultCounters};
-use raftlab_node::clock::Clock;
-use raftlab_node::disk::{Directory, FaultyDirectory, SharedDiskFault, create_durably};
+use raftlab_node::clock::{Clock, TRUE_RATE_PPM};
+use raftlab_node::disk::{Directory, SharedDiskFault, create_durably};
 use raftlab_node::event::EventKind;
 use raftlab_node::journal::Journal;
-use raftlab_node::kv::{SESSIONS_MAX, Store};
+use raftlab_node::kv::Store;
 use raftlab_node::node::{Event, Node, Output, Reply, Request, Settings};
 use raftlab_node::peers::{Address, Peers, server_name};
 use raftlab_node::replica::{DiskIo, Observer, Written};
@@ -57,7 +57,7 @@ use raftlab_node::wire::{Codec, Key, Limits};
 use self::core_thread::{Core, Disk};
 pub use self::error::{ChaosError, EndError, Rejected, StartError};
 use self::inbox::Inbox;
-use self::inputs::{Inputs, SendError};
+use self::inputs::Inputs;
 pub use self::shared::Shared;
 pub(crate) use self::shared::log_event;
 use self::transport::{KnownPeers, Listener, Port, Transport};
@@ -203,12 +203,11 @@ impl Process {
             amnesia.forget_peers();
         }
         let codec = Codec::new(options.cluster, own, incarnation, key.clone(), options.limits);
-        let store = Store::new(SESSIONS_MAX, Peers::default());
-        let seed = options.settings.seed;
-        let (journal, observer) = open_journal(options.record.as_deref(), identity)?;
+        let recording = options.record.as_deref().map(|dir| open_journal(dir, identity));
+        let (journal, observer) = recording.transpose()?.unzip();
         let (config, settings) = (options.config.clone(), options.settings);
-        let (node, first) = Node::recover_with_observer(config, durable, store, settings, Time(0), observer)?;
-        let shared = Arc::new(Shared::new(Status::of(&node), amnesia, seed, fired, profile, is_stopping));
+        let (node, first) = Node::recover_with_observer(config, durable, Store::default(), settings, Time(0), observer)?;
+        let shared = Arc::new(Shared::new(Status::of(&node), amnesia, settings.seed, fired, profile, is_stopping));
         let run = Process::run(options, recovery, (socket, codec, key), shared, (wal, node, first, journal));
         run.map_err(|error| StartError::Listen { address: listen, error })
     }
@@ -224,15 +223,14 @@ impl Process {
         let Options { peers, limits, settings, address, chaos, .. } = options;
         let (inputs, inbox) = Inbox::new();
         let mut threads = Vec::new();
-        let (delay, delayed) = chaos.then(channel).unzip();
-        let port = Arc::new(Port::new(socket, codec, Arc::clone(&shared), delay));
+        let port = Arc::new(Port::new(socket, codec, Arc::clone(&shared)));
         port.learn(&peers);
-        if let Some(delayed) = delayed {
+        if chaos {
             let (port, core) = (Arc::clone(&port), inputs.clone());
-            threads.push(thread::spawn(move || transport::deliver_delayed(&delayed, &port, &core)));
+            threads.push(thread::spawn(move || port.deliver_delayed(&core)));
         }
-        let (known, transport) = (port.known(), Transport::new(Arc::clone(&port)));
-        let (port, listener) = (Arc::downgrade(&port), Listener::new(port));
+        let (known, transport) = (Arc::clone(&port.known), Transport::new(Arc::clone(&port)));
+        let (port, mut listener) = (Arc::downgrade(&port), Listener::new(port));
         // If writes never wait for a disk, other threads would only cost time: a hand-over takes longer than a write.
         // Fault injection needs the other threads, because it delays messages and disk writes.
         let is_single_threaded = !chaos && !wal.disk().sync_takes_time();
@@ -247,7 +245,8 @@ impl Process {
         let (inputs, inbox) = if is_single_threaded {
             inbox.listen(inputs, listener)?
         } else {
-            threads.push(spawn_listener(listener, inputs.clone()));
+            let core = inputs.clone();
+            threads.push(thread::spawn(move || listener.listen(&core)));
             (inputs, inbox)
         };
         let core = Core {
@@ -267,12 +266,7 @@ impl Process {
             address_recorded_in: Term::default(),
             published: None,
         };
-        let core_shared = Arc::clone(&shared);
-        let core = thread::spawn(move || {
-            let result = core.run(first, inbox);
-            core_shared.stop_all();
-            result
-        });
+        let core = thread::spawn(move || core.run(first, inbox));
         let command_bytes_max = limits.command_bytes_max();
         let fault_key = chaos.then_some(key);
         let handle = Handle { inputs, shared, known, port, fault_key, command_bytes_max };
@@ -345,38 +339,25 @@ fn open_disk(
     options: &Options,
     fired: &Arc<FaultCounters>,
     is_stopping: &Arc<AtomicBool>,
-) -> Result<(FaultyDirectory, Arc<SharedDiskFault>), StartError> {
+) -> Result<(Directory, Arc<SharedDiskFault>), StartError> {
     let path = options.wal_dir.clone().unwrap_or_else(|| options.data_dir.join("log"));
-    let in_directory = |error| StartError::Directory { path: path.clone(), error };
+    let in_directory = StartError::at(&path);
     create_durably(&options.data_dir).map_err(in_directory)?;
     let directory = Directory::open(path.clone()).map_err(in_directory)?;
     let profile = SharedDiskFault::read(&path, options.chaos, Arc::clone(fired), Arc::clone(is_stopping))
         .map_err(in_directory)?;
     let profile = Arc::new(if options.is_synced { profile } else { profile.without_syncs() });
-    let disk = FaultyDirectory::new(directory, Arc::clone(&profile));
+    let disk = directory.with_faults(Arc::clone(&profile));
     initial_members::check_log(&disk, &path, &options.data_dir, options.config.id())?;
     let is_readable = !profile.fault().stall;
     probe::warn_of_slow_disk(&disk, options.settings.timing, is_readable);
     Ok((disk, profile))
 }
 
-/// Journal, and the observer that records into it.
-type Recording = (Option<Journal>, Option<Box<dyn Observer>>);
-
-fn open_journal(dir: Option<&Path>, identity: Identity) -> Result<Recording, StartError> {
-    let Some(dir) = dir else { return Ok((None, None)) };
-    let in_directory = |error| StartError::Directory { path: dir.to_path_buf(), error };
-    let (journal, recorder) = Journal::create(dir, identity).map_err(in_directory)?;
-    tracing::info!(
-        incarnation = journal.incarnation(),
-        "recording the inputs of the core in {}",
-        dir.display()
-    );
-    Ok((Some(journal), Some(Box::new(recorder))))
-}
-
-fn spawn_listener(mut listener: Listener, core: Inputs) -> JoinHandle<()> {
-    thread::spawn(move || listener.listen(&core))
+fn open_journal(dir: &Path, identity: Identity) -> Result<(Journal, Box<dyn Observer>), StartError> {
+    let (journal, recorder) = Journal::create(dir, identity).map_err(StartError::at(dir))?;
+    tracing::info!("recording incarnation {} of the core in {}", journal.incarnation(), dir.display());
+    Ok((journal, Box::new(recorder)))
 }
 
 impl Handle {
@@ -397,10 +378,7 @@ impl Handle {
                 drop(waiting_client);
                 respond(reply);
             };
-            self.inputs.try_send(Input::Request(ask, Box::new(respond))).map_err(|error| match error {
-                SendError::Full => Rejected::Busy,
-                SendError::Closed => Rejected::Stopped,
-            })
+            self.inputs.try_send(Input::Request(ask, Box::new(respond)))
         });
         taken.inspect_err(|_| _ = self.shared.refused.fetch_add(1, Ordering::Relaxed))
     }
@@ -423,12 +401,12 @@ impl Handle {
 
     /// Returns the address of a server, if it is known here.
     pub fn address_of(&self, server: NodeId) -> Option<Address> {
-        self.known.read().unwrap_or_else(std::sync::PoisonError::into_inner).get(server)
+        self.known.read().get(server)
     }
 
     /// Returns all known addresses.
     pub fn addresses(&self) -> Peers {
-        self.known.read().unwrap_or_else(std::sync::PoisonError::into_inner).clone()
+        self.known.read().clone()
     }
 
     /// Injects a fault, or heals all faults. `token` is the cluster's [token for fault injection](Key::fault_token).
@@ -473,7 +451,7 @@ impl Handle {
             ChaosRequest::Heal => {
                 self.shared.links.heal();
                 self.shared.profile.set(DiskFault::default())?;
-                self.send_input(Input::Clock { rate_ppm: Some(1_000_000), jump_us: 0 })?;
+                self.send_input(Input::Clock { rate_ppm: Some(TRUE_RATE_PPM), jump_us: 0 })?;
             }
         }
         Ok(())
@@ -484,7 +462,7 @@ impl Handle {
     }
 
     fn select_peers(&self, peer: Option<&str>) -> Result<Vec<NodeId>, ChaosError> {
-        let known = self.known.read().unwrap_or_else(std::sync::PoisonError::into_inner);
+        let known = self.known.read();
         let own = self.shared.server;
         let Some(name) = peer else { return Ok(known.names().filter(|name| *name != own).collect()) };
         let server = server_name(name)?;
@@ -499,12 +477,7 @@ impl Handle {
         if stall {
             faults.push("disk: stalled".into());
         } else if sync_delay_ms + sync_jitter_ms > 0.0 {
-            let more = if sync_jitter_ms > 0.0 {
-                format!(", plus up to {sync_jitter_ms} ms")
-            } else {
-                String::new()
-            };
-            faults.push(format!("disk: each sync is delayed by {sync_delay_ms} ms{more}"));
+            faults.push(format!("disk: each sync is delayed by {sync_delay_ms} ms + {sync_jitter_ms} ms"));
         }
         faults
     }
@@ -514,5 +487,5 @@ impl Handle {
 fn rate_ppm(percent: f64) -> Result<u64, ChaosError> {
     let is_rate = (0.0..=10_000.0).contains(&percent);
     let ppm = Duration::try_from_secs_f64(percent / 100.0).ok().filter(|_| is_rate);
-    ppm.and_then(|ppm| u64::try_from(ppm.as_micros()).ok()).ok_or(ChaosError::Rate(percent))
+    ppm.map(raftlab_units::micros).ok_or(ChaosError::Rate(percent))
 }

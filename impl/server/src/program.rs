@@ -11,6 +11,7 @@
 mod flags;
 
 use std::io::{self, IsTerminal};
+use std::net::TcpListener;
 use std::process::ExitCode;
 use std::sync::{Arc, OnceLock};
 use std::thread;
@@ -19,6 +20,7 @@ use std::time::Duration;
 use clap::Parser;
 use raftlab_core::{NodeId, Term};
 use raftlab_node::event::EventKind;
+use raftlab_units::{Failure, exit};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
 use tracing::info;
@@ -29,7 +31,7 @@ use tracing_subscriber::util::SubscriberInitExt;
 use self::flags::LogFormat;
 pub use self::flags::{Flags, RaftFlags, cluster_id};
 use crate::http::{self, App};
-use crate::process::{EndError, Handle, Process, StartError, log_event};
+use crate::process::{Handle, Process, log_event};
 
 /// Time for clients to read responses in progress when the server stops.
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(300);
@@ -40,49 +42,6 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(3);
 /// Time to print an error message before the process exits because of [`STOP_TIMEOUT`].
 const MESSAGE_TIMEOUT: Duration = Duration::from_millis(100);
 
-/// Reason for an exit code other than 0.
-#[derive(Debug, thiserror::Error)]
-pub enum Failure {
-    /// Invalid flags.
-    #[error("{0}")]
-    Usage(String),
-    /// The server did not start.
-    #[error(transparent)]
-    Start(#[from] StartError),
-    /// The server stopped because of an error.
-    #[error(transparent)]
-    End(#[from] EndError),
-    /// Another I/O operation failed.
-    #[error("{action}: {error}")]
-    Io {
-        /// Description of the operation.
-        action: String,
-        /// Error of the operating system.
-        error: io::Error,
-    },
-}
-
-impl Failure {
-    /// Returns the exit code; the [module](self) lists them.
-    pub fn exit_code(&self) -> u8 {
-        use raftlab_node::wal::OpenError;
-        use raftlab_node::wire::KeyError;
-        match self {
-            Failure::Usage(_) | Failure::Start(StartError::ChaosExposed(_)) => 2,
-            Failure::Io { .. }
-            | Failure::End(EndError::Full(_) | EndError::Disk(_) | EndError::Journal(_))
-            | Failure::Start(
-                StartError::Listen { .. }
-                | StartError::Directory { .. }
-                | StartError::Key(KeyError::Io { .. } | KeyError::Missing(_))
-                | StartError::Log(OpenError::Io { .. }),
-            ) => 74,
-            Failure::End(EndError::Panic) => 70,
-            Failure::Start(_) | Failure::End(EndError::Snapshot(_) | EndError::Amnesia(..)) => 65,
-        }
-    }
-}
-
 /// Runs the program and returns its exit code. The first argument is the program's name.
 pub fn main(arguments: impl IntoIterator<Item = std::ffi::OsString>) -> ExitCode {
     let flags = Flags::parse_from(arguments);
@@ -90,8 +49,8 @@ pub fn main(arguments: impl IntoIterator<Item = std::ffi::OsString>) -> ExitCode
     match run(&flags) {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
-            eprintln!("error: {}", raftlab_units::untrusted::printable(&failure.to_string()));
-            ExitCode::from(failure.exit_code())
+            eprintln!("error: {}", raftlab_units::untrusted::printable(&failure.message));
+            ExitCode::from(failure.exit)
         }
     }
 }
@@ -115,13 +74,12 @@ fn run(flags: &Flags) -> Result<(), Failure> {
     let access = Arc::new(flags.access()?);
     let io = |action: &str| {
         let action = action.to_string();
-        move |error| Failure::Io { action, error }
+        move |error: io::Error| Failure::io(format!("{action}: {error}"))
     };
     let listener =
-        http::listen(http_address).map_err(io(&format!("cannot listen for clients on {http_address}")))?;
+        TcpListener::bind(http_address).map_err(io(&format!("cannot listen for clients on {http_address}")))?;
     let options = flags.options()?;
-    let (cluster, reads) = (options.cluster, options.config.features().reads);
-    let (server, address) = (options.config.id(), options.address);
+    let (cluster, server, address) = (options.cluster, options.config.id(), options.address);
     let server_cell =
         stop_when_asked(server, flags.until_stdin_closes).map_err(io("cannot handle signals"))?;
     log_panics(server);
@@ -132,7 +90,7 @@ fn run(flags: &Flags) -> Result<(), Failure> {
         address.peer
     );
     let _ = server_cell.set(process.handle().clone());
-    let app = App { handle: process.handle().clone(), cluster, reads, access };
+    let app = App { handle: process.handle().clone(), cluster, access };
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(flags.http_threads)
         .enable_all()
@@ -202,7 +160,7 @@ fn stop_when_asked(name: NodeId, until_stdin_closes: bool) -> io::Result<Arc<Onc
             );
         });
         thread::sleep(MESSAGE_TIMEOUT);
-        std::process::exit(74);
+        std::process::exit(exit::IO.into());
     });
     Ok(server)
 }

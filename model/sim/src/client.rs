@@ -136,7 +136,29 @@ struct InProgress {
     sequence: Option<u64>,
     attempt: u64,
     /// Reason why the last attempt failed.
-    last_failure: String,
+    last_failure: &'static str,
+}
+
+impl ClientRequest {
+    fn reconfigures(&self) -> bool {
+        matches!(self, ClientRequest::Change(_) | ClientRequest::Transfer(_))
+    }
+
+    /// Returns the final response to this request, if `reply` settles it.
+    fn final_response(&self, reply: &Reply) -> Option<ClientResponse> {
+        Some(match reply {
+            Reply::Done(_, Outcome::Done { response, .. }) => ClientResponse::Done(response.clone()),
+            Reply::Done(..) if self.reconfigures() => ClientResponse::Changed,
+            Reply::Transferring(to) if *self == ClientRequest::Transfer(*to) => ClientResponse::Changed,
+            Reply::Value(pair) => ClientResponse::Value(pair.as_ref().map(|pair| pair.value.clone())),
+            Reply::Refused(refusal) => ClientResponse::NotDone(refusal.to_string()),
+            Reply::NoPeer(server) => ClientResponse::NotDone(format!("there is no voter {server}")),
+            Reply::WasRemoved(server) => {
+                ClientResponse::NotDone(format!("{server} was removed, and a name is never used twice"))
+            }
+            _ => return None,
+        })
+    }
 }
 
 impl Clients {
@@ -152,19 +174,19 @@ impl Clients {
         self.all.get(&client).is_some_and(|client| client.in_progress.is_some())
     }
 
-    /// Starts a request that times out after `lasts`, including all retries. A request that the client was still
+    /// Starts a request that times out after `timeout`, including all retries. A request that the client was still
     /// working on is dropped.
     pub fn start_request(
         &mut self,
         client: ClientId,
         request: ClientRequest,
         now: Time,
-        lasts: Span,
+        timeout: Span,
     ) -> NextStep {
         let attempt = self.next_attempt();
         let Some(state) = self.all.get_mut(&client) else { return NextStep::Nothing };
-        state.retry.begin(now.after(lasts));
-        let last_failure = "no server was tried".into();
+        state.retry.begin(now.after(timeout));
+        let last_failure = "no server was tried";
         state.in_progress =
             Some(InProgress { request, asked_at: now, sequence: None, attempt, last_failure });
         state.ask(&self.servers, now)
@@ -231,7 +253,7 @@ impl Client {
             },
         };
         // A configuration change or transfer is slow, so one attempt may use the whole timeout of the request.
-        let is_change = matches!(request.request, ClientRequest::Change(_) | ClientRequest::Transfer(_));
+        let is_change = request.request.reconfigures();
         let deadline = self.retry.deadline();
         let has_no_other = self.only.is_some() && servers.len() == 1;
         let timeout_at =
@@ -250,65 +272,32 @@ impl Client {
         let Some(request) = &mut self.in_progress else { return NextStep::Nothing };
         let is_opening = matches!(request.request, ClientRequest::Execute(_)) && request.sequence.is_none();
         let is_change = !matches!(request.request, ClientRequest::Get(_) | ClientRequest::GetStale(_));
-        let is_reconfiguring =
-            matches!(request.request, ClientRequest::Change(_) | ClientRequest::Transfer(_));
-        let response = match result {
+        // The reason for a failed attempt, whether it may have taken effect, and the leader, if the reply names one.
+        let (last_failure, may_be_done, leader) = match result {
             AttemptResult::Reply(Reply::Done(_, Outcome::Opened(session))) => {
                 self.session = Some((*session, 0));
                 return self.ask(servers, now);
             }
-            AttemptResult::Reply(Reply::Done(_, Outcome::Done { response, .. })) => {
-                Some(ClientResponse::Done(response.clone()))
-            }
-            AttemptResult::Reply(Reply::Done(..)) if is_reconfiguring => Some(ClientResponse::Changed),
-            AttemptResult::Reply(Reply::Transferring(to))
-                if request.request == ClientRequest::Transfer(*to) =>
-            {
-                Some(ClientResponse::Changed)
-            }
-            AttemptResult::Reply(Reply::WasRemoved(server)) => {
-                Some(ClientResponse::NotDone(format!("{server} was removed, and a name is never used twice")))
-            }
-            AttemptResult::Reply(Reply::Value(pair)) => {
-                Some(ClientResponse::Value(pair.as_ref().map(|pair| pair.value.clone())))
-            }
-            AttemptResult::Reply(Reply::Refused(refusal)) => {
-                Some(ClientResponse::NotDone(refusal.to_string()))
-            }
-            AttemptResult::Reply(Reply::NoPeer(server)) => {
-                Some(ClientResponse::NotDone(format!("there is no voter {server}")))
-            }
-            _ => None,
+            AttemptResult::Reply(reply) => match (request.request.final_response(reply), reply) {
+                (Some(response), _) => return self.done(id, response, now),
+                (_, Reply::NotLeader(leader)) => ("the server is not the leader", false, *leader),
+                (_, Reply::Transferring(to)) => ("the server is transferring leadership", false, Some(*to)),
+                (_, Reply::Replaced) => ("another leader replaced the entry", false, None),
+                (_, Reply::Busy) => ("the server has too many uncommitted entries", false, None),
+                _ => ("the outcome is lost", true, None),
+            },
+            AttemptResult::Unreachable => ("the server is down", false, None),
+            AttemptResult::Busy => ("the server's inbox is full", false, None),
+            AttemptResult::Broken => ("the server stopped before it replied", true, None),
+            AttemptResult::Silent => ("the server did not reply in time", true, None),
         };
-        if let Some(response) = response {
-            return self.done(id, response, now);
-        }
-        let (last_failure, may_be_done, leader, is_overloaded) = match result {
-            AttemptResult::Reply(Reply::NotLeader(leader)) => {
-                ("the server is not the leader", false, *leader, false)
-            }
-            AttemptResult::Reply(Reply::Transferring(to)) => {
-                ("the server is transferring leadership", false, Some(*to), false)
-            }
-            AttemptResult::Reply(Reply::Replaced) => {
-                ("another leader replaced the entry", false, None, false)
-            }
-            AttemptResult::Reply(Reply::Busy) => {
-                ("the server has too many uncommitted entries", false, None, false)
-            }
-            AttemptResult::Reply(_) => ("the outcome is lost", true, None, false),
-            AttemptResult::Unreachable => ("the server is down", false, None, false),
-            AttemptResult::Busy => ("the server's inbox is full", false, None, true),
-            AttemptResult::Broken => ("the server stopped before it replied", true, None, false),
-            AttemptResult::Silent => ("the server did not reply in time", true, None, false),
-        };
-        request.last_failure = last_failure.into();
+        request.last_failure = last_failure;
         let may_be_done = may_be_done && is_change && !is_opening;
         // Without a session, a request that may have taken effect is not retried.
         let is_final = may_be_done && !matches!(request.request, ClientRequest::Execute(_));
         let next = match leader.and_then(|leader| servers.iter().position(|known| *known == leader)) {
             Some(position) => NextServer::Leader(position),
-            None if is_overloaded => NextServer::Overloaded,
+            None if matches!(result, AttemptResult::Busy) => NextServer::Overloaded,
             None => NextServer::Following,
         };
         let known = if self.only.is_some() { 1 } else { servers.len() };
@@ -323,8 +312,8 @@ impl Client {
         let response = match step {
             Step::Send => return self.ask(servers, now),
             Step::Backoff(until) => return NextStep::Backoff { attempt: *attempt, until },
-            Step::NotDone => ClientResponse::NotDone(last_failure.clone()),
-            Step::Unknown => ClientResponse::Unknown(last_failure.clone()),
+            Step::NotDone => ClientResponse::NotDone((*last_failure).into()),
+            Step::Unknown => ClientResponse::Unknown((*last_failure).into()),
         };
         self.done(id, response, now)
     }

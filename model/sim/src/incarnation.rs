@@ -1,17 +1,16 @@
 //! One incarnation of a server's process: its inbox, its core, and the write in progress.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::mem::Discriminant;
 use std::sync::Arc;
 use std::time::Duration;
 
-use raftlab_core::{Body, Index, Message, NodeId, Raft, Role, Span, Term, Time, Timer};
-use raftlab_node::amnesia::{Amnesia, Claims};
+use raftlab_core::{Body, Index, Message, NodeId, Raft, Span, Time};
+use raftlab_node::amnesia::Amnesia;
 use raftlab_node::chaos::{DiskFault, Fault, FaultCounters};
 use raftlab_node::disk::MemoryDisk;
 use raftlab_node::event::EventKind;
 use raftlab_node::kv::Store;
-use raftlab_node::node::{Event, Node, Output, Reply, Request, RequestId};
+use raftlab_node::node::{Event, Output, Reply, Request, RequestId};
 use raftlab_node::status::Status;
 use raftlab_node::syncs::SyncDurations;
 use raftlab_node::wire::{Received, coalesce};
@@ -30,7 +29,8 @@ const INBOX_MAX: usize = 8192;
 /// The part of a server that is lost when its process ends.
 #[derive(Debug)]
 pub struct Incarnation {
-    host: Host,
+    /// Node, log and disk.
+    pub host: Host,
     /// Time at which the process started, on the simulator's clock, not the server's own.
     pub began: Time,
     inbox: VecDeque<Input>,
@@ -41,7 +41,7 @@ pub struct Incarnation {
     writing: Option<Writing>,
     /// True time at which the world will next check the timers. `None` if no check is scheduled.
     pub wake_at: Option<Time>,
-    seen: Seen,
+    /// Status after the last event.
     status: Status,
     bugs: Arc<dyn HostBugs>,
     /// Time on the server's own clock at the last call of `turn`. A host bug uses it in place of the current time.
@@ -85,10 +85,6 @@ pub struct DiskCondition<'a> {
     pub physics: &'a Durations,
 }
 
-/// The state whose changes are reported as events: term, role, leader, index of the latest configuration, and the
-/// counters of installed snapshots and of truncation.
-type Seen = (Term, Discriminant<Role>, Option<NodeId>, Index, [u64; 2]);
-
 /// The output of one [`turn`](Incarnation::turn), which the world carries out.
 #[derive(Debug, Default)]
 pub struct Outgoing {
@@ -98,15 +94,15 @@ pub struct Outgoing {
     pub greetings: Vec<NodeId>,
     /// Responses to clients: the client, its attempt, and the response.
     pub replies: Vec<(ClientId, u64, Reply)>,
-    /// Incoming messages that a host bug has checked and postponed: the delay, the sender, and the message.
-    pub deferred: Vec<(Span, NodeId, Message)>,
+    /// Incoming messages that a host bug has checked and postponed: each with its delay.
+    pub deferred: Vec<(Span, Input)>,
     /// State machine of which a snapshot is to be made.
     pub snapshot: Option<Store>,
     /// Time until the disk finishes the write that has just started. `None` if no write has started, or the disk
     /// stalls.
     pub disk: Option<Span>,
-    /// Events to show to the user, such as a new leader: each with the term.
-    pub events: Vec<(Term, EventKind)>,
+    /// Events to show to the user, such as a new leader.
+    pub events: Vec<EventKind>,
     /// Error that ended the process.
     pub ended: Option<EndError>,
 }
@@ -119,8 +115,8 @@ impl Incarnation {
         (now, local): (Time, Time),
         bugs: Arc<dyn HostBugs>,
     ) -> (Incarnation, Outgoing) {
-        let (seen, status) = (seen(&host.node), Status::of(&host.node));
         let mut incarnation = Incarnation {
+            status: Status::of(&host.node),
             host: host.with_host_bugs(Arc::clone(&bugs)),
             began: now,
             inbox: VecDeque::new(),
@@ -129,8 +125,6 @@ impl Incarnation {
             paused_until: None,
             writing: None,
             wake_at: None,
-            seen,
-            status,
             bugs,
             sampled: local,
             replaces: None,
@@ -138,11 +132,6 @@ impl Incarnation {
         let mut out = Outgoing::default();
         incarnation.carry_out(first, &mut out);
         (incarnation, out)
-    }
-
-    /// Returns the node.
-    pub fn node(&self) -> &Node {
-        &self.host.node
     }
 
     /// Returns the number of waiting clients and inputs.
@@ -161,11 +150,6 @@ impl Incarnation {
         }
         self.inbox.push_back(input);
         Ok(())
-    }
-
-    /// Returns the claims for a datagram to `peer`. `local` is the reading of the server's clock.
-    pub fn claims(&mut self, peer: NodeId, local: Time) -> Claims {
-        self.host.amnesia.send(peer, local)
     }
 
     /// Checks the claims of a datagram. Returns the input for the core, if there is one.
@@ -199,11 +183,6 @@ impl Incarnation {
         self.writing.as_mut().is_some_and(|writing| std::mem::take(&mut writing.stalls))
     }
 
-    /// Lets the election timer fire at the next opportunity. Returns whether the timer was running.
-    pub fn fire_election_timer(&mut self, local: Time) -> bool {
-        self.host.node.expire(Timer::Election, local)
-    }
-
     /// Processes the inbox, fires timers, and starts the next write. `now` is the true time, `local` the reading of
     /// the server's clock.
     pub fn turn(
@@ -228,7 +207,10 @@ impl Incarnation {
             out.greetings = self.host.amnesia.greetings(self.host.node.replica().raft().peers(), local);
             out.greetings.retain(|peer| out.messages.iter().all(|(to, _)| to != peer));
         }
-        self.report_changes(&mut out);
+        if self.status.is_outdated(&self.host.node) {
+            let before = std::mem::replace(&mut self.status, Status::of(&self.host.node));
+            out.events = before.changes(&self.status);
+        }
         out
     }
 
@@ -291,7 +273,7 @@ impl Incarnation {
             Input::Event(Event::Receive { from, mut message }) => {
                 self.bugs.corrupt_message(raft, &mut message);
                 if self.bugs.postpones(raft, from, &message) {
-                    out.deferred.push((write_time(), from, message));
+                    out.deferred.push((write_time(), Input::Deferred(from, message)));
                     return Ok(None);
                 }
                 if self.bugs.replaces_entries_in_two_writes() {
@@ -354,17 +336,6 @@ impl Incarnation {
         out.snapshot = output.snapshot.or(out.snapshot.take());
     }
 
-    fn report_changes(&mut self, out: &mut Outgoing) {
-        let seen = seen(&self.host.node);
-        if seen == self.seen {
-            return;
-        }
-        let status = Status::of(&self.host.node);
-        let changes = self.status.changes(&status).into_iter();
-        out.events.extend(changes.map(|kind| (status.term, kind)));
-        (self.seen, self.status) = (seen, status);
-    }
-
     fn takes_input(&self) -> bool {
         self.host.node.replica().accepts_input()
     }
@@ -374,32 +345,21 @@ impl Incarnation {
         if self.takes_input() { self.host.node.next_wake() } else { None }
     }
 
-    /// Kills the process. Of a write in progress, the first `operations` disk operations take effect. Returns the
-    /// disk and the waiting clients.
-    pub fn kill(mut self, now: Time, operations: u64) -> (MemoryDisk, Vec<(ClientId, u64)>) {
-        if self.bugs.replaces_entries_in_two_writes() {
+    /// Ends the process, and returns the disk and the waiting clients. `killed_after` is the number of disk operations
+    /// of a write in progress that take effect. Without it, the process stops in an orderly way, and finishes the write.
+    pub fn end(mut self, now: Time, killed_after: Option<u64>) -> (MemoryDisk, Vec<(ClientId, u64)>) {
+        if killed_after.is_some() && self.bugs.replaces_entries_in_two_writes() {
             let again = self.replaces.filter(|(until, _)| now <= *until && self.writing.is_none());
             if let Some(kept) = self.host.replaces().or(again.map(|(_, behind)| behind)) {
                 self.host.tear(kept);
             }
         }
-        let (host, clients) = self.into_parts();
-        (host.kill(operations), clients)
-    }
-
-    /// Stops the process in an orderly way: a write in progress is finished. Returns the disk and the waiting
-    /// clients.
-    pub fn stop(self) -> (MemoryDisk, Vec<(ClientId, u64)>) {
-        let (host, clients) = self.into_parts();
-        (host.stop(), clients)
-    }
-
-    fn into_parts(self) -> (Host, Vec<(ClientId, u64)>) {
+        let disk = if let Some(operations) = killed_after { self.host.kill(operations) } else { self.host.stop() };
         let asked = self.inbox.into_iter().filter_map(|input| match input {
             Input::Request(client, attempt, _) => Some((client, attempt)),
             Input::Event(_) | Input::Deferred(..) | Input::Amnesia(_) => None,
         });
-        (self.host, self.tickets.into_values().chain(asked).collect())
+        (disk, self.tickets.into_values().chain(asked).collect())
     }
 }
 
@@ -435,12 +395,4 @@ fn replaced_after(raft: &Raft, message: &Message) -> Option<Index> {
         }
         _ => None,
     }
-}
-
-fn seen(node: &Node) -> Seen {
-    let (raft, counters) = (node.replica().raft(), node.counters());
-    let change = raft.log().membership_at_or_below(raft.log().last().index).map_or(Index(0), |(at, _)| at);
-    let role = std::mem::discriminant(raft.role());
-    let counted = [counters.snapshots_installed, counters.truncated];
-    (raft.term(), role, raft.leader(), change, counted)
 }

@@ -48,7 +48,6 @@
 //! | [`host_bugs`] | bugs that a test can give to the hosts |
 //! | [`physics`] | durations without faults |
 //! | `watch` | observers of the servers |
-//! | `queue` | future events in the order of their time |
 //!
 //! # What is real, and what is absent
 //!
@@ -60,7 +59,6 @@ pub mod host;
 pub mod host_bugs;
 mod incarnation;
 pub mod physics;
-mod queue;
 pub mod server;
 mod watch;
 pub mod world;

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use raftlab_core::{Config, ConfigError, Features, Index, NodeId, Span, Time, Voters, Write};
+use raftlab_core::{Config, ConfigError, Features, Index, NodeId, Time, Voters, Write};
 use raftlab_node::chaos::{DiskFault, Fault, FaultCounters, Links};
-use raftlab_node::clock::Clock;
-use raftlab_node::disk::{self, MemoryDisk};
+use raftlab_node::clock::{Clock, TRUE_RATE_PPM};
+use raftlab_node::disk::MemoryDisk;
 use raftlab_node::event::EventKind;
 use raftlab_node::metrics::Metrics;
 use raftlab_node::node::{Node, Settings};
@@ -19,20 +19,13 @@ use raftlab_node::wal::{Damage, Identity, Wal};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::RngCore;
 
-use crate::client::ClientId;
 use crate::host::{EndError, Host, StartError};
 use crate::host_bugs::HostBugs;
 use crate::incarnation::{DiskCondition, Incarnation, Input, Outgoing};
 use crate::physics::Durations;
 
-/// Rate of a correct clock, in parts per million.
-pub(crate) const TRUE_RATE_PPM: u64 = 1_000_000;
-
 /// Id of the cluster. A world has only one.
 pub const CLUSTER: u128 = 1;
-
-/// Upper bound for the disk operations that take effect when a crash interrupts a write.
-const OPERATIONS_MAX: u32 = 8;
 
 /// Maximum number of entries that a log loses when a host bug truncates it at a corrupt entry.
 const CUT_MAX: u32 = 4;
@@ -89,7 +82,7 @@ pub struct Server {
     /// Way in which the server becomes a member, from its next start on.
     pub join_mode: JoinMode,
     /// Contents of the disk.
-    disk: MemoryDisk,
+    pub(crate) disk: MemoryDisk,
     /// Last copy of the disk.
     pub(crate) copy: Option<MemoryDisk>,
     /// Faults injected into the disk.
@@ -157,7 +150,7 @@ impl Server {
 
     /// Returns the node, if the process is running.
     pub fn node(&self) -> Option<&Node> {
-        self.incarnation.as_ref().map(Incarnation::node)
+        self.incarnation.as_ref().map(|incarnation| &incarnation.host.node)
     }
 
     /// Returns whether the server would answer a request now. A paused server would not.
@@ -171,7 +164,6 @@ impl Server {
         Some(Metrics {
             status: Arc::new(Status::of(node)),
             cluster: CLUSTER,
-            reads: node.replica().raft().config().features().reads,
             pid: None,
             now_us: now.0,
             started_us: self.incarnation.as_ref().map_or(0, |incarnation| incarnation.began.0),
@@ -259,35 +251,9 @@ impl Server {
         self.excuses = Excuses { disk_is_replaced: true, ..Excuses::default() };
     }
 
-    /// Kills the process, possibly in the middle of a write. The machine keeps running. Returns the waiting clients.
-    pub(crate) fn kill(&mut self, now: Time, rng: &mut ChaCha8Rng) -> Vec<(ClientId, u64)> {
-        let operations = u64::from(rng.next_u32() % OPERATIONS_MAX);
-        self.end(|incarnation| incarnation.kill(now, operations))
-    }
-
-    /// Cuts the power of the machine. Its process must have ended before. Each unsynced sector is kept or lost at random.
-    pub(crate) fn cut_power(&mut self, rng: &mut ChaCha8Rng) {
-        self.disk = self.disk.crash(|| rng.next_u32() & 1 == 0);
-    }
-
-    /// Stops the process in an orderly way: a write in progress is finished. Returns the waiting clients.
-    pub(crate) fn stop(&mut self) -> Vec<(ClientId, u64)> {
-        self.end(Incarnation::stop)
-    }
-
-    fn end(
-        &mut self,
-        end: impl FnOnce(Incarnation) -> (MemoryDisk, Vec<(ClientId, u64)>),
-    ) -> Vec<(ClientId, u64)> {
-        let Some(incarnation) = self.incarnation.take() else { return Vec::new() };
-        let (disk, clients) = end(incarnation);
-        self.disk = disk;
-        clients
-    }
-
     /// Damages the log of a stopped server. Returns the file and the offset, or `None` if there is no log. If a host
     /// bug truncates corrupt logs, [truncates](Server::truncate) the log instead.
-    pub(crate) fn rot(
+    pub(crate) fn damage_log(
         &mut self,
         damage: Damage,
         segment_bytes: u64,
@@ -314,16 +280,6 @@ impl Server {
         wal.write(&[Write::Log { after: Index(after), entries: Vec::new() }]).ok()?;
         let first = usize::try_from(after + 1).unwrap_or(usize::MAX);
         (after < last).then(|| ("the log, by entries".to_string(), first))
-    }
-
-    /// Makes the next write fail, or its sync.
-    pub(crate) fn fail_write(&self, rng: &mut ChaCha8Rng) {
-        self.disk.inject_fault(1 + u64::from(rng.next_u32() % 2), disk::Fault::Error);
-    }
-
-    /// Cancels the failure that [`fail_write`](Server::fail_write) has requested, if it has not happened yet.
-    pub(crate) fn cancel_write_failure(&self) {
-        self.disk.inject_fault(u64::MAX, disk::Fault::Error);
     }
 
     /// Stops the clock at the start of a pause, if a host bug does that.
@@ -360,18 +316,6 @@ impl Server {
         false
     }
 
-    /// Replaces the faults of the disk. If this ends a stall, returns the time until the stalled write finishes.
-    pub(crate) fn set_disk(
-        &mut self,
-        fault: DiskFault,
-        physics: &Durations,
-        rng: &mut ChaCha8Rng,
-    ) -> Option<Span> {
-        self.disk_fault = fault;
-        let stall_ended = !fault.stall && self.incarnation.as_mut().is_some_and(Incarnation::end_stall);
-        stall_ended.then(|| physics.sync.draw(rng))
-    }
-
     /// Lets the process handle its inbox, fire due timers and start a disk write. Returns its output.
     pub(crate) fn turn(&mut self, now: Time, physics: &Durations, rng: &mut ChaCha8Rng) -> Outgoing {
         let local = self.clock.now(now);
@@ -382,7 +326,7 @@ impl Server {
             self.fired.increment(Fault::ClockRate);
         }
         self.leader_changes +=
-            out.events.iter().filter(|(_, kind)| matches!(kind, EventKind::Leader { .. })).count() as u64;
+            out.events.iter().filter(|kind| matches!(kind, EventKind::Leader { .. })).count() as u64;
         out
     }
 

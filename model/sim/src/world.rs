@@ -11,9 +11,10 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use raftlab_core::{Config, Index, Message, NodeId, Span, Time};
+use raftlab_core::{Config, NodeId, Span, Time};
 use raftlab_node::event::{self, EventKind};
 use raftlab_node::node::{Event, Request};
+use raftlab_node::queue::Queue;
 use raftlab_node::status::Status;
 use raftlab_node::wire::Received;
 use rand_chacha::ChaCha8Rng;
@@ -26,7 +27,6 @@ use crate::host::StartError;
 use crate::host_bugs::{HostBugs, NoBugs};
 use crate::incarnation::{Incarnation, Input, Outgoing};
 use crate::physics::Durations;
-use crate::queue::Queue;
 use crate::server::{JoinMode, Server, Spec};
 use crate::watch::WorldObserver;
 
@@ -63,10 +63,8 @@ enum Scheduled {
     Wakeup { server: NodeId, incarnation: u64 },
     /// The disk finishes a write.
     DiskFinished { server: NodeId, incarnation: u64 },
-    /// A serialized snapshot is ready.
-    SnapshotReady { server: NodeId, incarnation: u64, through: Index, state: Arc<[u8]> },
-    /// A server acts on a message that a host bug checked earlier and then postponed.
-    Deferred { server: NodeId, incarnation: u64, from: NodeId, message: Box<Message> },
+    /// A serialized snapshot is ready, or a server acts on a message that a host bug has postponed.
+    Input { server: NodeId, incarnation: u64, input: Box<Input> },
     /// A client's request arrives at a server.
     Request { server: NodeId, client: ClientId, attempt: u64, ask: Request },
     /// The result of an attempt arrives at a client.
@@ -243,9 +241,9 @@ impl World {
         self.request_with_timeout(client, request, REQUEST_TIMEOUT);
     }
 
-    /// Sends a client's request. The client retries until it gets a response, or until `lasts` has passed.
-    pub fn request_with_timeout(&mut self, client: ClientId, request: ClientRequest, lasts: Span) {
-        let next = self.clients.start_request(client, request, self.now, lasts);
+    /// Sends a client's request. The client retries until it gets a response, or until `timeout` has passed.
+    pub fn request_with_timeout(&mut self, client: ClientId, request: ClientRequest, timeout: Span) {
+        let next = self.clients.start_request(client, request, self.now, timeout);
         // A new request cannot have a response yet.
         let _ = self.take_step(client, next);
     }
@@ -291,13 +289,9 @@ impl World {
                 self.incarnation(server, incarnation)?.finish_write();
                 self.turn(server);
             }
-            Scheduled::SnapshotReady { server, incarnation, through, state } => {
+            Scheduled::Input { server, incarnation, input } => {
                 self.incarnation(server, incarnation)?;
-                self.enqueue(server, Input::Event(Event::Snapshot { through, state }));
-            }
-            Scheduled::Deferred { server, incarnation, from, message } => {
-                self.incarnation(server, incarnation)?;
-                self.enqueue(server, Input::Deferred(from, *message));
+                self.enqueue(server, *input);
             }
             Scheduled::Request { server, client, attempt, ask } => {
                 let up = self.servers.get(&server).is_some_and(Server::is_up);
@@ -320,11 +314,8 @@ impl World {
     }
 
     fn incarnation(&mut self, server: NodeId, incarnation: u64) -> Option<&mut Incarnation> {
-        self.servers
-            .get_mut(&server)
-            .filter(|server| server.incarnations == incarnation)?
-            .incarnation
-            .as_mut()
+        let server = self.servers.get_mut(&server)?;
+        server.incarnation.as_mut().filter(|_| server.incarnations == incarnation)
     }
 
     /// Carries out the next step of a client.
@@ -386,7 +377,7 @@ impl World {
     }
 
     fn carry_out(&mut self, id: NodeId, out: Outgoing) {
-        let Outgoing { messages, greetings, replies, deferred, snapshot, disk, events, ended } = out;
+        let Outgoing { messages, greetings, replies, mut deferred, snapshot, disk, events, ended } = out;
         let Some(incarnation) = self.servers.get(&id).map(|server| server.incarnations) else { return };
         for (to, message) in messages {
             self.send(id, to, &message);
@@ -397,22 +388,20 @@ impl World {
         for (client, attempt, reply) in replies {
             self.answer(client, attempt, AttemptResult::Reply(reply));
         }
-        for (took, from, message) in deferred {
-            let event = Scheduled::Deferred { server: id, incarnation, from, message: message.into() };
-            self.queue.push(self.now.after(took), event);
-        }
         if let Some(store) = snapshot {
-            let took = self.physics.snapshot.draw(&mut self.rng);
             let (through, state) = (store.applied().index, store.snapshot().into());
-            let event = Scheduled::SnapshotReady { server: id, incarnation, through, state };
-            self.queue.push(self.now.after(took), event);
+            let took = self.physics.snapshot.draw(&mut self.rng);
+            deferred.push((took, Input::Event(Event::Snapshot { through, state })));
             self.note(id, EventKind::Snapshot { through: through.0 });
+        }
+        for (took, input) in deferred {
+            self.queue.push(self.now.after(took), Scheduled::Input { server: id, incarnation, input: input.into() });
         }
         if let Some(took) = disk {
             self.queue.push(self.now.after(took), Scheduled::DiskFinished { server: id, incarnation });
         }
-        for (term, kind) in events {
-            self.notes.push(event::Event { unix_us: self.now.0, server: id.to_string(), term: term.0, kind });
+        for kind in events {
+            self.note(id, kind);
         }
         if let Some(error) = ended {
             self.note(id, EventKind::Ended { error: error.to_string() });

@@ -5,6 +5,5 @@ mod clients;
 mod host;
 mod host_bugs;
 mod physics;
-mod queue;
 mod support;
 mod world;

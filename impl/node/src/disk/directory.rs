@@ -2,15 +2,16 @@
 
 use std::fs::{self, OpenOptions};
 use std::io::{self, ErrorKind, Read};
-use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
-use super::{Disk, File};
+use super::profile::ProfiledFile;
+use super::{Disk, SharedDiskFault};
 
 /// Name of the lock file, which does not belong to the log.
 pub const LOCK: &str = "lock";
 
-/// Name of the file that stores the injected disk faults ([`SharedDiskFault`](super::SharedDiskFault)). It does not
+/// Name of the file that stores the injected disk faults ([`SharedDiskFault`]). It does not
 /// belong to the log.
 pub const PROFILE: &str = "disk-profile.json";
 
@@ -23,16 +24,24 @@ pub struct Directory {
     /// Lock file; `None` if no server has ever used the directory. The operating system releases the lock when the
     /// process ends, even after a crash.
     _lock: Option<fs::File>,
+    profile: Arc<SharedDiskFault>,
 }
 
 impl Directory {
-    /// Returns whether the directory is in memory (`tmpfs` or `ramfs`). Syncing it takes no time.
-    pub fn is_in_memory(&self) -> bool {
+    /// Applies the faults of `profile` to this directory.
+    #[must_use]
+    pub fn with_faults(self, profile: Arc<SharedDiskFault>) -> Directory {
+        Directory { profile, ..self }
+    }
+
+    /// Returns whether a sync can take time. It cannot if the directory is in memory (`tmpfs` or `ramfs`), and fault
+    /// injection is disabled.
+    pub fn sync_takes_time(&self) -> bool {
         /// File system types of `tmpfs` and `ramfs` on Linux (statfs(2)).
         const MAGICS: [u64; 2] = [0x0102_1994, 0x8584_58f6];
         // The width of this field depends on the operating system.
-        let is_memory = |of: u64| MAGICS.contains(&of);
-        rustix::fs::fstatfs(&self.handle).is_ok_and(|fs| u64::try_from(fs.f_type).is_ok_and(is_memory))
+        let kind = rustix::fs::fstatfs(&self.handle).map(|fs| u64::try_from(fs.f_type));
+        self.profile.path.is_some() || !matches!(kind, Ok(Ok(kind)) if MAGICS.contains(&kind))
     }
 
     /// Locks the directory, and creates it if it does not exist.
@@ -47,7 +56,7 @@ impl Directory {
             OpenOptions::new().create(true).truncate(false).read(true).write(true).open(path.join(LOCK))?;
         lock_file(&lock, &path)?;
         let handle = fs::File::open(&path)?;
-        Ok(Directory { path, handle, _lock: Some(lock) })
+        Ok(Directory { path, handle, _lock: Some(lock), profile: Arc::default() })
     }
 
     /// Locks an existing directory for reading. Creates and changes nothing.
@@ -65,12 +74,12 @@ impl Directory {
             Err(error) => return Err(error),
         };
         lock.as_ref().map_or(Ok(()), |lock| lock_file(lock, &path))?;
-        Ok(Directory { path, handle, _lock: lock })
+        Ok(Directory { path, handle, _lock: lock, profile: Arc::default() })
     }
 
-    /// Returns the path of the directory.
-    pub fn path(&self) -> &Path {
-        &self.path
+    fn open_file(&self, name: &str, is_new: bool) -> io::Result<ProfiledFile> {
+        let file = OpenOptions::new().read(true).write(true).create_new(is_new).open(self.path.join(name))?;
+        Ok(ProfiledFile { file, profile: Arc::clone(&self.profile) })
     }
 }
 
@@ -122,7 +131,7 @@ fn sync_parent(path: &Path) -> io::Result<()> {
 }
 
 impl Disk for Directory {
-    type File = fs::File;
+    type File = ProfiledFile;
 
     fn names(&self) -> io::Result<Vec<String>> {
         let entries = fs::read_dir(&self.path)?.collect::<io::Result<Vec<_>>>()?;
@@ -140,12 +149,12 @@ impl Disk for Directory {
         Ok(bytes)
     }
 
-    fn create(&self, name: &str) -> io::Result<fs::File> {
-        OpenOptions::new().read(true).write(true).create_new(true).open(self.path.join(name))
+    fn create(&self, name: &str) -> io::Result<ProfiledFile> {
+        self.open_file(name, true)
     }
 
-    fn open(&self, name: &str) -> io::Result<fs::File> {
-        OpenOptions::new().read(true).write(true).open(self.path.join(name))
+    fn open(&self, name: &str) -> io::Result<ProfiledFile> {
+        self.open_file(name, false)
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
@@ -157,16 +166,7 @@ impl Disk for Directory {
     }
 
     fn sync(&self) -> io::Result<()> {
-        self.handle.sync_all()
-    }
-}
-
-impl File for fs::File {
-    fn write_at(&mut self, offset: u64, bytes: &[u8]) -> io::Result<()> {
-        self.write_all_at(bytes, offset)
-    }
-
-    fn sync(&mut self) -> io::Result<()> {
-        self.sync_data()
+        self.profile.sync()?;
+        if self.profile.skips_syncs { Ok(()) } else { self.handle.sync_all() }
     }
 }

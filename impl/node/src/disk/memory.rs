@@ -10,7 +10,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::{Mutex, MutexGuard};
 
 use super::{Disk, File, SECTOR_BYTES};
 
@@ -84,7 +86,7 @@ impl MemoryDisk {
     /// and each unsynced file creation, rename or removal, and returns whether to keep it.
     #[must_use]
     pub fn crash(&self, mut survives: impl FnMut() -> bool) -> MemoryDisk {
-        let State { files, synced_names, changes, .. } = self.state().clone();
+        let State { files, synced_names, changes, .. } = self.0.lock().clone();
         let files = files.into_iter().map(|file| file.crash(&mut survives)).collect();
         let mut names = synced_names;
         for (change, cached) in changes {
@@ -105,7 +107,7 @@ impl MemoryDisk {
             fault: None,
             has_failed: false,
             skips_syncs: false,
-            ..self.state().clone()
+            ..self.0.lock().clone()
         })
     }
 
@@ -125,25 +127,25 @@ impl MemoryDisk {
 
     /// Injects a fault into a later write, sync or name change. `operations` says which one: 1 is the next.
     pub fn inject_fault(&self, operations: u64, fault: Fault) {
-        let mut state = self.state();
+        let mut state = self.0.lock();
         state.fault = Some((state.operations.saturating_add(operations), fault));
     }
 
     /// Returns whether an injected fault has made an operation of this process fail.
     pub fn has_failed(&self) -> bool {
-        self.state().has_failed
+        self.0.lock().has_failed
     }
 
     /// Sets whether syncs report success without doing anything.
     ///
     /// What is written in the meantime becomes durable with the next real sync of the same file or directory.
     pub fn skip_syncs(&self, skips: bool) {
-        self.state().skips_syncs = skips;
+        self.0.lock().skips_syncs = skips;
     }
 
     /// Returns the number of writes, syncs and name changes so far.
     pub fn operations(&self) -> u64 {
-        self.state().operations
+        self.0.lock().operations
     }
 
     /// Returns a copy of the disk, completely synced, in which `change` has changed one file.
@@ -151,7 +153,7 @@ impl MemoryDisk {
     pub fn with_changed_file(&self, name: &str, change: impl FnOnce(&mut Vec<u8>)) -> MemoryDisk {
         let copy = self.crash(|| true);
         {
-            let mut state = copy.state();
+            let mut state = copy.0.lock();
             let file = state.names.get(name).copied();
             if let Some(file) = file.and_then(|file| state.files.get_mut(file)) {
                 change(&mut file.now);
@@ -161,13 +163,9 @@ impl MemoryDisk {
         copy
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Counts an operation, and returns its fault, if one is due.
     fn operation(&self) -> (MutexGuard<'_, State>, Option<Fault>) {
-        let mut state = self.state();
+        let mut state = self.0.lock();
         state.operations += 1;
         let now = state.operations;
         let fault = state.fault.filter(|(at, _)| *at == now).map(|(_, fault)| fault);
@@ -185,7 +183,7 @@ impl MemoryDisk {
     }
 
     fn file(&self, name: &str) -> io::Result<usize> {
-        self.state().names.get(name).copied().ok_or_else(|| io::Error::from(ErrorKind::NotFound))
+        self.0.lock().names.get(name).copied().ok_or_else(|| io::Error::from(ErrorKind::NotFound))
     }
 }
 
@@ -255,12 +253,12 @@ impl Disk for MemoryDisk {
     type File = MemoryFile;
 
     fn names(&self) -> io::Result<Vec<String>> {
-        Ok(self.state().names.keys().cloned().collect())
+        Ok(self.0.lock().names.keys().cloned().collect())
     }
 
     fn read(&self, name: &str, len_max: u64) -> io::Result<Vec<u8>> {
         let file = self.file(name)?;
-        let state = self.state();
+        let state = self.0.lock();
         let bytes = &state.files[file].now;
         let len = usize::try_from(len_max).unwrap_or(usize::MAX).min(bytes.len());
         Ok(bytes[..len].to_vec())
@@ -271,7 +269,7 @@ impl Disk for MemoryDisk {
             return Err(ErrorKind::AlreadyExists.into());
         }
         let file = {
-            let mut state = self.state();
+            let mut state = self.0.lock();
             state.files.push(Contents::default());
             state.files.len() - 1
         };

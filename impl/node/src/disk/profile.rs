@@ -4,33 +4,37 @@
 //! to another directory, the fault stays behind, as if the log had moved to another disk.
 
 use std::fs;
-use std::hash::{BuildHasher, Hasher, RandomState};
+use std::hash::{BuildHasher, RandomState};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Condvar, Mutex, PoisonError};
+use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
+use parking_lot::{Condvar, Mutex};
+
 use super::directory::PROFILE;
-use super::{Directory, Disk, File};
+use super::File;
 use crate::chaos::{DiskFault, Fault, FaultCounters};
 
 /// Interval at which a blocked sync checks whether the process is stopping.
 const STALL_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Fault of a disk, shared by the threads that write to the disk and the one that injects faults.
-#[derive(Debug)]
+/// Fault of a disk, shared by the threads that write to the disk and the one that injects faults. The
+/// default is a disk into which no faults can be injected.
+#[derive(Debug, Default)]
 pub struct SharedDiskFault {
     /// File that stores the fault; `None` if fault injection is disabled.
-    path: Option<PathBuf>,
+    pub(super) path: Option<PathBuf>,
     fault: Mutex<DiskFault>,
-    /// Writes since the last sync of a slow or stalled disk; `None` after a power cut. A healthy disk syncs too soon for
-    /// a power cut to hit.
-    unsynced: Mutex<Option<Vec<Overwritten>>>,
-    /// False if syncs are disabled, so that a crash of the machine can lose data.
-    syncs: bool,
+    /// Writes since the last sync of a slow or stalled disk. A healthy disk syncs too soon for a power cut to hit.
+    unsynced: Mutex<Vec<Overwritten>>,
+    /// True after a power cut. It changes only while `unsynced` is locked.
+    is_cut: AtomicBool,
+    /// True if syncs are disabled, so that a crash of the machine can lose data.
+    pub(super) skips_syncs: bool,
     changed: Condvar,
     fired: Arc<FaultCounters>,
     is_stopping: Arc<AtomicBool>,
@@ -44,18 +48,11 @@ struct Overwritten {
     bytes: Vec<u8>,
 }
 
-/// Directory on a disk with injected faults.
-#[derive(Debug)]
-pub struct FaultyDirectory {
-    directory: Directory,
-    profile: Arc<SharedDiskFault>,
-}
-
 /// File on a disk with injected faults.
 #[derive(Debug)]
 pub struct ProfiledFile {
-    file: fs::File,
-    profile: Arc<SharedDiskFault>,
+    pub(super) file: fs::File,
+    pub(super) profile: Arc<SharedDiskFault>,
 }
 
 impl SharedDiskFault {
@@ -72,21 +69,13 @@ impl SharedDiskFault {
     ) -> io::Result<SharedDiskFault> {
         let path = is_enabled.then(|| directory.join(PROFILE));
         let fault = path.as_deref().map(load).transpose()?.unwrap_or_default();
-        Ok(SharedDiskFault {
-            path,
-            fault: Mutex::new(fault),
-            unsynced: Mutex::new(Some(Vec::new())),
-            syncs: true,
-            changed: Condvar::new(),
-            fired,
-            is_stopping,
-        })
+        Ok(SharedDiskFault { path, fault: Mutex::new(fault), fired, is_stopping, ..SharedDiskFault::default() })
     }
 
     /// Disables all syncs. This is fast, but a crash of the machine loses acknowledged data.
     #[must_use]
     pub fn without_syncs(self) -> SharedDiskFault {
-        SharedDiskFault { syncs: false, ..self }
+        SharedDiskFault { skips_syncs: true, ..self }
     }
 
     /// Sets the fault. It is stored in a file before it takes effect, and so survives a restart.
@@ -108,14 +97,14 @@ impl SharedDiskFault {
                 fs::rename(&temporary, path)?;
             }
         }
-        *self.fault.lock().unwrap_or_else(PoisonError::into_inner) = fault;
+        *self.fault.lock() = fault;
         self.changed.notify_all();
         Ok(())
     }
 
     /// Returns the current fault.
     pub fn fault(&self) -> DiskFault {
-        *self.fault.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.fault.lock()
     }
 
     /// Takes back the writes that wait for a slow or stalled sync, and blocks all later writes and syncs.
@@ -124,16 +113,19 @@ impl SharedDiskFault {
     ///
     /// Returns the operating system's error.
     pub fn cut_power(&self) -> io::Result<()> {
-        let mut unsynced = self.unsynced.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut newest_first = unsynced.take().into_iter().flatten().rev();
+        let mut unsynced = self.unsynced.lock();
+        self.is_cut.store(true, Ordering::Relaxed);
+        let mut newest_first = unsynced.drain(..).rev();
         newest_first.try_for_each(|Overwritten { file, offset, bytes }| file.write_all_at(&bytes, offset))
     }
 
     /// Calls `operation` with the unsynced writes. After a power cut, waits for the end of the process instead.
     fn with_power(&self, operation: impl FnOnce(&mut Vec<Overwritten>) -> io::Result<()>) -> io::Result<()> {
-        if let Some(unsynced) = &mut *self.unsynced.lock().unwrap_or_else(PoisonError::into_inner) {
-            return operation(unsynced);
+        let mut unsynced = self.unsynced.lock();
+        if !self.is_cut.load(Ordering::Relaxed) {
+            return operation(&mut unsynced);
         }
+        drop(unsynced);
         while !self.is_stopping.load(Ordering::Relaxed) {
             thread::sleep(STALL_POLL_INTERVAL);
         }
@@ -141,26 +133,16 @@ impl SharedDiskFault {
     }
 
     /// Waits for as long as the current fault delays or blocks a sync.
-    fn sync(&self) -> io::Result<()> {
-        let mut fault = self.fault.lock().unwrap_or_else(PoisonError::into_inner);
-        if *fault == DiskFault::default() {
-            return Ok(());
-        }
+    pub(super) fn sync(&self) -> io::Result<()> {
+        let mut fault = self.fault.lock();
         if fault.stall {
             self.fired.increment(Fault::DiskStall);
         }
         while fault.stall {
             if self.is_stopping.load(Ordering::Relaxed) {
-                return Err(io::Error::new(
-                    ErrorKind::TimedOut,
-                    "the disk was blocked until the process ended",
-                ));
+                return Err(io::Error::other("the disk was blocked until the process ended"));
             }
-            fault = self
-                .changed
-                .wait_timeout(fault, STALL_POLL_INTERVAL)
-                .unwrap_or_else(PoisonError::into_inner)
-                .0;
+            self.changed.wait_for(&mut fault, STALL_POLL_INTERVAL);
             // During startup a server cannot receive the request that ends the fault. So read the file again.
             if let Some(Ok(stored)) = self.path.as_deref().map(load) {
                 *fault = stored;
@@ -178,7 +160,7 @@ impl SharedDiskFault {
 
 /// Returns a random number from 0 to 1. It has no seed, because a run on a real disk cannot be repeated anyway.
 fn random_fraction() -> f64 {
-    let bits = RandomState::new().build_hasher().finish();
+    let bits = RandomState::new().hash_one(());
     f64::from(u32::try_from(bits >> 32).unwrap_or(0)) / f64::from(u32::MAX)
 }
 
@@ -188,55 +170,6 @@ fn load(path: &Path) -> io::Result<DiskFault> {
         Ok(bytes) => serde_json::from_slice(&bytes).map_err(io::Error::other),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(DiskFault::default()),
         Err(error) => Err(error),
-    }
-}
-
-impl FaultyDirectory {
-    /// Applies the faults of `profile` to a directory.
-    pub fn new(directory: Directory, profile: Arc<SharedDiskFault>) -> FaultyDirectory {
-        FaultyDirectory { directory, profile }
-    }
-
-    /// Returns whether a sync can take time. It cannot if the directory is in memory and fault injection is disabled.
-    pub fn sync_takes_time(&self) -> bool {
-        self.profile.path.is_some() || !self.directory.is_in_memory()
-    }
-
-    fn file(&self, file: fs::File) -> ProfiledFile {
-        ProfiledFile { file, profile: Arc::clone(&self.profile) }
-    }
-}
-
-impl Disk for FaultyDirectory {
-    type File = ProfiledFile;
-
-    fn names(&self) -> io::Result<Vec<String>> {
-        self.directory.names()
-    }
-
-    fn read(&self, name: &str, len_max: u64) -> io::Result<Vec<u8>> {
-        self.directory.read(name, len_max)
-    }
-
-    fn create(&self, name: &str) -> io::Result<ProfiledFile> {
-        self.directory.create(name).map(|file| self.file(file))
-    }
-
-    fn open(&self, name: &str) -> io::Result<ProfiledFile> {
-        self.directory.open(name).map(|file| self.file(file))
-    }
-
-    fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        self.directory.rename(from, to)
-    }
-
-    fn remove(&self, name: &str) -> io::Result<()> {
-        self.directory.remove(name)
-    }
-
-    fn sync(&self) -> io::Result<()> {
-        self.profile.sync()?;
-        if self.profile.syncs { self.directory.sync() } else { Ok(()) }
     }
 }
 
@@ -260,6 +193,6 @@ impl File for ProfiledFile {
             unsynced.clear();
             Ok(())
         })?;
-        if self.profile.syncs { self.file.sync() } else { Ok(()) }
+        if self.profile.skips_syncs { Ok(()) } else { self.file.sync_data() }
     }
 }

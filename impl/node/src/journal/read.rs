@@ -182,7 +182,7 @@ impl Reader {
     /// Returns an error if the next record is damaged or incomplete.
     pub fn skip_record(&mut self) -> Result<Option<Kind>, ReadError> {
         let Some(len) = self.next_len()? else { return Ok(None) };
-        let kind = self.payload.first().and_then(|kind| Kind::ALL.into_iter().find(|of| *of as u8 == *kind));
+        let kind = self.payload.first().and_then(|kind| Kind::from_repr(*kind));
         let kind = kind.ok_or_else(|| self.damaged("its kind is unknown"))?;
         self.pass(len);
         Ok(Some(kind))

@@ -31,7 +31,8 @@ pub struct Head {
 }
 
 /// Kind of record.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::FromRepr)]
+#[repr(u8)]
 pub enum Kind {
     /// Start of the server process.
     Begin = 1,
@@ -43,11 +44,6 @@ pub enum Kind {
     End = 4,
     /// Input in which the core panicked.
     Unfinished = 5,
-}
-
-impl Kind {
-    /// All kinds.
-    pub const ALL: [Kind; 5] = [Kind::Begin, Kind::Step, Kind::Batch, Kind::End, Kind::Unfinished];
 }
 
 /// Record of a journal.
@@ -204,20 +200,19 @@ pub fn head(seed: u32, number: u64, len: u32, payload: u32) -> [u8; HEAD_BYTES] 
 /// Decodes the payload of a record. Returns `None` if it is invalid.
 pub fn decode(payload: &[u8]) -> Option<Record> {
     let (kind, body) = payload.split_first()?;
-    match *kind {
-        kind if kind == Kind::Begin as u8 => {
+    match Kind::from_repr(*kind)? {
+        Kind::Begin => {
             let ((real, config, durable), rest) = postcard::take_from_bytes(body).ok()?;
             let outcome = Some(decode_all(rest)?);
             Some(Record::CoreStart(Box::new(CoreStart { real_time: real, config, durable, outcome })))
         }
-        kind if kind == Kind::Step as u8 => {
+        Kind::Step => {
             let (step, rest) = postcard::take_from_bytes(body).ok()?;
             Some(Record::Step(step, Some(decode_all(rest)?)))
         }
-        kind if kind == Kind::Batch as u8 => body.is_empty().then_some(Record::Batch),
-        kind if kind == Kind::End as u8 => Some(Record::End { steps: decode_all(body)? }),
-        kind if kind == Kind::Unfinished as u8 => Some(Record::Unfinished(decode_all(body)?)),
-        _ => None,
+        Kind::Batch => body.is_empty().then_some(Record::Batch),
+        Kind::End => Some(Record::End { steps: decode_all(body)? }),
+        Kind::Unfinished => Some(Record::Unfinished(decode_all(body)?)),
     }
 }
 

@@ -1,21 +1,24 @@
 //! Prometheus metrics. A metric that etcd also has keeps etcd's name, with the prefix `raftlab_`.
 
-use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric, NoLabelSet, text::encode};
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
+use prometheus_client::metrics::{MetricType, TypedMetric};
 use prometheus_client::registry::Registry;
 use raftlab_core::NodeId;
+use raftlab_units::format::float;
 use strum::VariantArray;
 
 use super::Metrics;
+use crate::chaos::Fault;
 use crate::role::Role;
-use crate::status::Status;
 use crate::syncs::SYNC_BUCKETS_US;
 use crate::traffic::{Kind, Peer};
+use crate::wire::Dropped;
 
 /// Encodes all metrics in the Prometheus text format.
 ///
@@ -34,298 +37,150 @@ pub fn page(metrics: Metrics) -> Result<String, fmt::Error> {
 struct Page<'a>(DescriptorEncoder<'a>);
 
 impl Page<'_> {
-    fn counter(&mut self, name: &str, help: &str, value: u64) -> fmt::Result {
-        let metric = ConstCounter::new(value);
+    /// Encodes a metric without labels.
+    #[expect(clippy::needless_pass_by_value, reason = "each metric is made for one call")]
+    fn add(&mut self, name: &str, help: &str, metric: impl EncodeMetric) -> fmt::Result {
         metric.encode(self.0.encode_descriptor(name, help, None, metric.metric_type())?)
     }
 
-    fn gauge(&mut self, name: &str, help: &str, value: i64) -> fmt::Result {
-        let metric = ConstGauge::new(value);
-        metric.encode(self.0.encode_descriptor(name, help, None, metric.metric_type())?)
-    }
-
-    fn seconds(&mut self, name: &str, help: &str, value: f64) -> fmt::Result {
-        let metric = ConstGauge::new(value);
-        metric.encode(self.0.encode_descriptor(name, help, None, metric.metric_type())?)
-    }
-
-    fn counters<'b>(
+    /// Encodes a family of metrics. Each one comes with its values of the `labels`.
+    fn family<M: EncodeMetric + TypedMetric, const N: usize>(
         &mut self,
-        name: &str,
+        (name, labels): (&str, [&str; N]),
         help: &str,
-        values: impl IntoIterator<Item = (Vec<(&'b str, String)>, u64)>,
+        metrics: impl IntoIterator<Item = ([String; N], M)>,
     ) -> fmt::Result {
-        let kind = ConstCounter::new(0_u64).metric_type();
-        let mut family = self.0.encode_descriptor(name, help, None, kind)?;
-        for (labels, value) in values {
-            ConstCounter::new(value).encode(family.encode_family(&labels)?)?;
-        }
-        Ok(())
-    }
-
-    fn gauges<'b>(
-        &mut self,
-        name: &str,
-        help: &str,
-        values: impl IntoIterator<Item = (Vec<(&'b str, String)>, f64)>,
-    ) -> fmt::Result {
-        let kind = ConstGauge::new(0_f64).metric_type();
-        let mut family = self.0.encode_descriptor(name, help, None, kind)?;
-        for (labels, value) in values {
-            ConstGauge::new(value).encode(family.encode_family(&labels)?)?;
-        }
-        Ok(())
+        let mut family = self.0.encode_descriptor(name, help, None, M::TYPE)?;
+        metrics.into_iter().try_for_each(|(values, metric)| {
+            metric.encode(family.encode_family(&labels.into_iter().zip(values).collect::<Vec<_>>())?)
+        })
     }
 }
 
 impl Collector for Metrics {
     fn encode(&self, encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let mut page = Page(encoder);
-        leadership(&mut page, self)?;
-        proposals(&mut page, self)?;
-        configuration(&mut page, &self.status)?;
-        timing(&mut page, self)?;
-        disk(&mut page, self)?;
-        network(&mut page, self)?;
-        peers(&mut page, self)?;
-        faults(&mut page, self)?;
-        if self.pid.is_some() { process(&mut page) } else { Ok(()) }
+        [leadership, log, timing, disk, network, peers].iter().try_for_each(|part| part(&mut page, self))?;
+        let fired = Fault::VARIANTS.iter().map(|fault| ([fault.to_string()], counter(self.fired.count(*fault))));
+        page.family(("faults_fired", ["fault"]), "Injected faults, by kind", fired)?;
+        let Some((cpu_seconds, resident_bytes)) = self.pid.and_then(|_| resource_usage()) else { return Ok(()) };
+        page.add("process_cpu_seconds", "CPU time used by this process", ConstGauge::new(cpu_seconds))?;
+        page.add("process_resident_memory_bytes", "Resident memory of this process", gauge(resident_bytes))
     }
 }
 
 fn leadership(page: &mut Page<'_>, metrics: &Metrics) -> fmt::Result {
-    let status = &metrics.status;
+    let (status, members) = (&metrics.status, &metrics.status.membership);
     let is_leader = status.role == Role::Leader;
-    page.gauge(
-        "has_leader",
-        "1 if this server knows the current leader, else 0",
-        status.leader.is_some().into(),
-    )?;
-    page.gauge("is_leader", "1 if this server is the leader, else 0", is_leader.into())?;
-    page.counter(
-        "leader_changes_seen",
-        "Number of leader changes that this server has seen",
-        metrics.leader_changes,
-    )?;
-    page.gauge("term", "Current term", signed(status.term.0))?;
-    page.gauges(
-        "role",
-        "1 for the current role of the server, 0 for the others",
-        Role::VARIANTS
-            .iter()
-            .map(|role| (vec![("role", role.to_string())], f64::from(u8::from(status.role == *role)))),
-    )?;
-    let age = is_leader.then(|| quorum_age_us(metrics)).flatten();
-    page.seconds(
-        "quorum_ack_age_seconds",
-        "Time since the leader last had contact with a majority; -1 if this server is not the leader or has had no such contact",
-        age.map_or(-1.0, seconds),
-    )
+    page.add("has_leader", "1 if this server knows the leader, else 0", gauge(status.leader.is_some()))?;
+    page.add("is_leader", "1 if this server is the leader, else 0", gauge(is_leader))?;
+    page.add("leader_changes_seen", "Leader changes that this server saw", counter(metrics.leader_changes))?;
+    page.add("term", "Current term", gauge(status.term.0))?;
+    let roles = Role::VARIANTS.iter().map(|role| ([role.to_string()], real(status.role == *role)));
+    page.family(("role", ["role"]), "1 for the current role of the server, 0 for the others", roles)?;
+    let age = is_leader.then(|| quorum_age_us(metrics)).flatten().map_or(-1.0, seconds);
+    let help = "Time since the leader last had contact with a majority; -1 if it had none, or on other servers";
+    page.add("quorum_ack_age_seconds", help, real(age))?;
+    let help = "Index of the configuration in force; 0 for the initial one";
+    page.add("config_index", help, gauge(status.membership_at.0))?;
+    let all = super::members(status, &metrics.addresses).members.into_iter();
+    let all = all.map(|member| ([member.server, member.standing.to_string()], real(1)));
+    page.family(("member", ["server", "standing"]), "1 for each server in the configuration", all)?;
+    page.add("quorum", "Number of acknowledgements that commit an entry", gauge(members.voters().majority()))
 }
 
 /// Returns the age of the leader's latest contact with a majority, in microseconds. The leader itself has age 0.
-fn quorum_age_us(metrics: &Metrics) -> Option<u64> {
-    let Metrics { status, now_us: now, .. } = metrics;
-    let known = metrics.traffic.by_peer();
-    let mut ages: Vec<_> = status
-        .membership
-        .voters()
-        .iter()
-        .map(|voter| {
-            if voter == status.server {
-                return Some(0);
-            }
-            known.get(&voter).and_then(|peer| peer.round_trip.heard_at()).map(|at| now.saturating_sub(at))
-        })
-        .map(|age| age.unwrap_or(u64::MAX))
-        .collect();
-    ages.sort_unstable();
-    ages.get(status.membership.voters().majority().checked_sub(1)?).copied().filter(|age| *age < u64::MAX)
+fn quorum_age_us(Metrics { status, now_us, traffic, .. }: &Metrics) -> Option<u64> {
+    let known = traffic.by_peer();
+    let heard_at = |voter| if voter == status.server { Some(*now_us) } else { known.get(&voter)?.round_trip.heard_at() };
+    Some(now_us.saturating_sub(status.membership.voters().quorum_value(heard_at)?))
 }
 
-fn proposals(page: &mut Page<'_>, metrics: &Metrics) -> fmt::Result {
-    let status = &metrics.status;
-    let counters = status.counters;
-    page.counter(
-        "proposals_committed",
-        "Index of the last entry known to be committed (commitIndex)",
-        status.commit.0,
-    )?;
-    page.counter("proposals_applied", "Index of the last applied entry (lastApplied)", status.applied.0)?;
-    page.gauge(
-        "proposals_pending",
-        "Commands and membership changes that clients are waiting for",
-        signed(status.proposals as u64),
-    )?;
-    page.counter(
-        "proposals_failed",
-        "Commands and membership changes replaced by another leader's entries",
-        counters.replaced,
-    )?;
-    page.counter(
-        "entries_truncated",
-        "Uncommitted entries removed because they conflicted with a leader's log",
-        counters.truncated,
-    )?;
-    page.counter("requests_refused", "Requests refused because too many were waiting", metrics.refused)?;
-    page.counter("reads", "Reads answered", counters.reads)?;
-    page.counter(
-        "reads_refused",
-        "Reads refused because this server had lost leadership",
-        counters.reads_refused,
-    )?;
-    page.gauge("reads_pending", "Reads that clients are waiting for", signed(status.reads as u64))?;
-    page.gauge("log_last_index", "Index of the last entry in the log", signed(status.last.0))?;
-    page.gauge("log_base_index", "Index of the last entry covered by a snapshot", signed(status.base.0))?;
-    page.gauge("keys", "Number of keys", signed(status.keys as u64))?;
-    page.counter("snapshot_taken", "Snapshots taken by this server", counters.snapshots_taken)?;
-    page.counter(
-        "snapshot_installed",
-        "Snapshots received from a leader, and installed",
-        counters.snapshots_installed,
-    )?;
-    page.counter("snapshot_chunks_ignored", "Snapshot chunks received but not used", counters.chunks_ignored)
-}
-
-fn configuration(page: &mut Page<'_>, status: &Status) -> fmt::Result {
-    let standing = |name: &'static str, servers: Vec<NodeId>| {
-        servers
-            .into_iter()
-            .map(move |server| (vec![("server", server.to_string()), ("standing", name.to_string())], 1.0))
-    };
-    let (voters, learners) =
-        (status.membership.voters().iter().collect(), status.membership.learners().collect());
-    page.gauge(
-        "config_index",
-        "Index of the configuration in force; 0 for the initial one",
-        signed(status.membership_at.0),
-    )?;
-    page.gauges(
-        "member",
-        "1 for each server in the configuration",
-        standing("voter", voters).chain(standing("learner", learners)),
-    )?;
-    page.gauge(
-        "quorum",
-        "Number of acknowledgements that commit an entry",
-        signed(status.membership.voters().majority() as u64),
-    )
+fn log(page: &mut Page<'_>, Metrics { status, refused, .. }: &Metrics) -> fmt::Result {
+    let count = status.counters;
+    page.add("proposals_committed", "Last index known as committed (commitIndex)", counter(status.commit.0))?;
+    page.add("proposals_applied", "Last applied index (lastApplied)", counter(status.applied.0))?;
+    page.add("proposals_pending", "Commands and changes that clients wait for", gauge(status.proposals))?;
+    page.add("proposals_failed", "Proposals replaced by another leader's entries", counter(count.replaced))?;
+    page.add("entries_truncated", "Entries that conflicted with a leader's log", counter(count.truncated))?;
+    page.add("requests_refused", "Requests refused because too many were waiting", counter(*refused))?;
+    page.add("reads", "Reads answered", counter(count.reads))?;
+    page.add("reads_refused", "Reads refused after a loss of leadership", counter(count.reads_refused))?;
+    page.add("reads_pending", "Reads that clients wait for", gauge(status.reads))?;
+    page.add("log_last_index", "Index of the last entry in the log", gauge(status.last.0))?;
+    page.add("log_base_index", "Index of the last entry covered by a snapshot", gauge(status.base.0))?;
+    page.add("keys", "Number of keys", gauge(status.keys))?;
+    page.add("snapshot_taken", "Snapshots taken by this server", counter(count.snapshots_taken))?;
+    page.add("snapshot_installed", "Snapshots installed from a leader", counter(count.snapshots_installed))?;
+    page.add("snapshot_chunks_ignored", "Chunks received but not used", counter(count.chunks_ignored))
 }
 
 /// Encodes timeouts, settings and clocks, which help to interpret the other metrics.
 fn timing(page: &mut Page<'_>, metrics: &Metrics) -> fmt::Result {
-    let Status { timing, pre_vote, check_quorum, .. } = *metrics.status;
-    page.seconds(
-        "heartbeat_interval_seconds",
-        "Interval between a leader's heartbeats",
-        seconds(timing.heartbeat().0),
-    )?;
-    page.seconds(
-        "election_timeout_seconds",
-        "Minimum election timeout; the actual one is random, up to twice as long",
-        seconds(timing.election().0),
-    )?;
-    page.gauge("pre_vote", "1 if pre-vote is enabled, else 0", pre_vote.into())?;
-    page.gauge("check_quorum", "1 if check-quorum is enabled, else 0", check_quorum.into())?;
+    let (timing, features) = (metrics.status.timing, metrics.status.features);
+    let time = |us| real(seconds(us));
+    page.add("heartbeat_interval_seconds", "Interval between heartbeats", time(timing.heartbeat().0))?;
+    let help = "Minimum election timeout; the actual one is random, up to twice as long";
+    page.add("election_timeout_seconds", help, time(timing.election().0))?;
+    page.add("pre_vote", "1 if pre-vote is enabled, else 0", gauge(features.pre_vote))?;
+    page.add("check_quorum", "1 if check-quorum is enabled, else 0", gauge(features.check_quorum))?;
     let uptime = metrics.now_us.saturating_sub(metrics.started_us);
-    page.seconds("uptime_seconds", "Time since the server started", seconds(uptime))?;
-    page.seconds(
-        "timers_clock_seconds",
-        "Reading of the clock that timers use; if it does not advance at the speed of real time, it is wrong",
-        seconds(metrics.timers_us),
-    )
+    page.add("uptime_seconds", "Time since the server started", time(uptime))?;
+    let help = "Reading of the clock that timers use; it is wrong unless it advances at the speed of real time";
+    page.add("timers_clock_seconds", help, time(metrics.timers_us))
 }
 
-fn disk(page: &mut Page<'_>, metrics: &Metrics) -> fmt::Result {
-    let counts = metrics.syncs.counts();
-    let total: u64 = counts.buckets.iter().sum();
-    let bounds = SYNC_BUCKETS_US.iter().map(|bound| seconds(*bound)).chain([f64::MAX]);
-    let buckets: Vec<(f64, u64)> = bounds.zip(counts.buckets.iter().copied()).collect();
+fn disk(page: &mut Page<'_>, Metrics { syncs, .. }: &Metrics) -> fmt::Result {
+    let bounds = SYNC_BUCKETS_US.map(seconds).into_iter().chain([f64::MAX]);
+    let buckets: Vec<(f64, u64)> = bounds.zip(syncs.buckets.iter().map(load)).collect();
+    let total = buckets.iter().map(|(_, count)| count).sum();
     let (name, help) = ("wal_fsync_duration_seconds", "Duration of writes to the log, including fsync");
-    let mut metric =
-        page.0.encode_descriptor(name, help, None, prometheus_client::metrics::MetricType::Histogram)?;
-    metric.encode_histogram::<NoLabelSet>(seconds(counts.sum_us), total, &buckets, None)
+    let mut metric = page.0.encode_descriptor(name, help, None, MetricType::Histogram)?;
+    metric.encode_histogram::<NoLabelSet>(seconds(load(&syncs.sum_us)), total, &buckets, None)
 }
 
-fn network(page: &mut Page<'_>, metrics: &Metrics) -> fmt::Result {
-    let traffic = &metrics.traffic;
-    let by_kind = |(kind, count): (&str, u64)| (vec![("type", kind.to_string())], count);
-    page.counters("messages_sent", "Messages sent, by type", traffic.sent_by_kind().map(by_kind))?;
-    page.counters(
-        "messages_received",
-        "Messages received, by type",
-        traffic.received_by_kind().map(by_kind),
-    )?;
+fn network(page: &mut Page<'_>, Metrics { traffic, .. }: &Metrics) -> fmt::Result {
+    let count = |count: &AtomicU64| counter(load(count));
+    let kinds = || Kind::ALL.iter().map(|kind| [kind.name().to_string()]);
+    let (sent, received) = (traffic.sent.iter().map(count), traffic.received.iter().map(count));
+    page.family(("messages_sent", ["type"]), "Messages sent, by type", kinds().zip(sent))?;
+    page.family(("messages_received", ["type"]), "Messages received, by type", kinds().zip(received))?;
     let votes = [
-        ("vote", "granted", Kind::VoteGranted),
-        ("vote", "refused", Kind::VoteRefused),
-        ("pre_vote", "granted", Kind::PreVoteGranted),
-        ("pre_vote", "refused", Kind::PreVoteRefused),
+        (["vote", "granted"], Kind::VoteGranted),
+        (["vote", "refused"], Kind::VoteRefused),
+        (["pre_vote", "granted"], Kind::PreVoteGranted),
+        (["pre_vote", "refused"], Kind::PreVoteRefused),
     ];
-    let votes = votes.map(|(kind, result, of)| {
-        (vec![("kind", kind.to_string()), ("result", result.to_string())], traffic.received_of(of))
-    });
-    page.counters("votes", "Votes and pre-votes received, by result", votes)?;
-    let by_reason = |(why, count): (&str, u64)| (vec![("reason", why.to_string())], count);
-    page.counters(
-        "datagrams_dropped",
-        "Datagrams dropped, by reason",
-        traffic.dropped_by_reason().map(by_reason),
-    )?;
-    let (sent, received, unsent) = traffic.totals();
-    page.counter("network_peer_sent_bytes", "Bytes sent to other servers", sent)?;
-    page.counter("network_peer_received_bytes", "Bytes received from other servers", received)?;
-    page.counter("network_unsent", "Messages that could not be sent", unsent)
+    let votes = votes.map(|(labels, kind)| (labels.map(String::from), count(&traffic.received[kind as usize])));
+    page.family(("votes", ["kind", "result"]), "Votes and pre-votes received, by result", votes)?;
+    // `overflow` means that too many datagrams were waiting for the core.
+    let reasons = Dropped::VARIANTS.iter().map(|reason| [reason.to_string()]).chain([["overflow".into()]]);
+    let dropped = traffic.dropped.iter().chain([&traffic.overflowed]).map(count);
+    page.family(("datagrams_dropped", ["reason"]), "Datagrams dropped, by reason", reasons.zip(dropped))?;
+    page.add("network_peer_sent_bytes", "Bytes sent to other servers", count(&traffic.sent_bytes))?;
+    page.add("network_peer_received_bytes", "Bytes received from them", count(&traffic.received_bytes))?;
+    page.add("network_unsent", "Messages that could not be sent", count(&traffic.unsent))
 }
 
-fn peers(page: &mut Page<'_>, metrics: &Metrics) -> fmt::Result {
-    let status = &metrics.status;
-    let to = |server: &NodeId| vec![("to", server.to_string())];
-    let (known, now) = (metrics.traffic.by_peer(), metrics.now_us);
-    let each = |of: &dyn Fn(&Peer) -> Option<f64>| -> Vec<_> {
-        known.iter().filter_map(|(server, peer)| Some((to(server), of(peer)?))).collect()
+fn peers(page: &mut Page<'_>, Metrics { status, now_us, traffic, .. }: &Metrics) -> fmt::Result {
+    let (known, to) = (traffic.by_peer(), |server: &NodeId| [server.to_string()]);
+    let mut gauges = |name, help, value: &dyn Fn(&Peer) -> Option<f64>| {
+        let values = known.iter().filter_map(|(server, peer)| Some((to(server), real(value(peer)?))));
+        page.family((name, ["to"]), help, values)
     };
-    let round_trip = each(&|peer| peer.round_trip.mean().map(|mean| mean.as_secs_f64()));
-    page.gauges(
-        "peer_round_trip_time_seconds",
-        "Round-trip time to a peer, as a moving average",
-        round_trip,
-    )?;
-    let heard = each(&|peer| peer.round_trip.heard_at().map(|at| seconds(now.saturating_sub(at))));
-    page.gauges("peer_heard_age_seconds", "Time since the last datagram from a peer", heard)?;
-    let count = |of: &dyn Fn(&Peer) -> u64| -> BTreeMap<NodeId, u64> {
-        known.iter().map(|(server, peer)| (*server, of(peer))).collect()
+    let round_trip = |peer: &Peer| Some(peer.round_trip.mean()?.as_secs_f64());
+    gauges("peer_round_trip_time_seconds", "Round-trip time to a peer, as a moving average", &round_trip)?;
+    let heard = |peer: &Peer| Some(seconds(now_us.saturating_sub(peer.round_trip.heard_at()?)));
+    gauges("peer_heard_age_seconds", "Time since the last datagram from a peer", &heard)?;
+    let mut counters = |name, help, value: fn(&Peer) -> u64| {
+        page.family((name, ["to"]), help, known.iter().map(|(server, peer)| (to(server), counter(value(peer)))))
     };
-    let counters = [
-        ("peer_datagrams_missing", "Datagrams of a peer that did not arrive", count(&|peer| peer.missing)),
-        ("peer_datagrams_duplicate", "Duplicate datagrams from a peer", count(&|peer| peer.duplicates)),
-        ("peer_restarts_seen", "Restarts of a peer that this server has seen", count(&|peer| peer.restarts)),
-    ];
-    for (name, help, counts) in counters {
-        page.counters(name, help, counts.iter().map(|(server, count)| (to(server), *count)))?;
-    }
-    let lag = status
-        .progress
-        .iter()
-        .map(|(server, progress)| (to(server), to_f64(status.last.0.saturating_sub(progress.match_index.0))));
-    page.gauges(
-        "peer_match_lag",
-        "Number of entries that a peer is not known to have; only on the leader",
-        lag,
-    )
-}
-
-fn faults(page: &mut Page<'_>, metrics: &Metrics) -> fmt::Result {
-    let counts = metrics.fired.counts();
-    let fired = counts.iter().map(|count| (vec![("fault", count.fault.clone())], count.fired));
-    page.counters("faults_fired", "Injected faults, by kind", fired)
-}
-
-/// Encodes the resource usage of this process.
-fn process(page: &mut Page<'_>) -> fmt::Result {
-    let Some((cpu_seconds, resident_bytes)) = resource_usage() else { return Ok(()) };
-    page.seconds("process_cpu_seconds", "CPU time used by this process", cpu_seconds)?;
-    page.gauge("process_resident_memory_bytes", "Resident memory of this process", signed(resident_bytes))
+    counters("peer_datagrams_missing", "Datagrams of a peer that did not arrive", |peer| peer.missing)?;
+    counters("peer_datagrams_duplicate", "Duplicate datagrams from a peer", |peer| peer.duplicates)?;
+    counters("peer_restarts_seen", "Restarts of a peer that this server has seen", |peer| peer.restarts)?;
+    let lag = |matched: u64| real(float(status.last.0.saturating_sub(matched)));
+    let lags = status.progress.iter().map(|(server, progress)| (to(server), lag(progress.match_index.0)));
+    page.family(("peer_match_lag", ["to"]), "Entries that a peer may lack; only on the leader", lags)
 }
 
 /// Returns CPU time in seconds and resident memory in bytes. `None` if the system has no Linux-style `/proc`.
@@ -338,18 +193,25 @@ fn resource_usage() -> Option<(f64, u64)> {
     let fields: Vec<&str> = stat.rsplit_once(')')?.1.split_whitespace().collect();
     let ticks: u64 = fields.get(11)?.parse::<u64>().ok()? + fields.get(12)?.parse::<u64>().ok()?;
     let pages: u64 = fields.get(21)?.parse().ok()?;
-    Some((to_f64(ticks) / TICKS, pages * PAGE_BYTES))
+    Some((float(ticks) / TICKS, pages * PAGE_BYTES))
 }
 
 fn seconds(micros: u64) -> f64 {
     std::time::Duration::from_micros(micros).as_secs_f64()
 }
 
-fn signed(value: u64) -> i64 {
-    i64::try_from(value).unwrap_or(i64::MAX)
+fn load(count: &AtomicU64) -> u64 {
+    count.load(Ordering::Relaxed)
 }
 
-#[expect(clippy::cast_precision_loss, reason = "the value is only displayed")]
-fn to_f64(value: u64) -> f64 {
-    value as f64
+fn counter(value: u64) -> ConstCounter {
+    ConstCounter::new(value)
+}
+
+fn gauge(value: impl TryInto<i64>) -> ConstGauge {
+    ConstGauge::new(value.try_into().unwrap_or(i64::MAX))
+}
+
+fn real(value: impl Into<f64>) -> ConstGauge<f64> {
+    ConstGauge::new(value.into())
 }

@@ -3,9 +3,9 @@
 //! It authenticates the datagrams between servers. The token for fault injection is derived from it.
 
 use std::fmt;
-use std::fs::{self, DirBuilder, File, OpenOptions};
+use std::fs::{DirBuilder, File};
 use std::io::{self, ErrorKind, Read, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
+use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use super::TAG_BYTES;
@@ -134,22 +134,16 @@ impl fmt::Debug for Key {
 
 /// Creates a file with a new key. If another process is faster, its key stays.
 fn create(path: &Path) -> io::Result<()> {
-    let (mut key, mut name) = ([0; blake3::KEY_LEN], [0; 8]);
-    let mut random = File::open("/dev/urandom")?;
-    random.read_exact(&mut key)?;
-    random.read_exact(&mut name)?;
-    if let Some(dir) = path.parent() {
-        DirBuilder::new().recursive(true).mode(0o700).create(dir)?;
-    }
-    // The file gets its name only when it is complete. Unlike a rename, a link never replaces an existing
-    // file.
-    let temporary = path.with_extension(format!("{:x}.tmp", u64::from_le_bytes(name)));
-    let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&temporary)?;
-    let written = writeln!(file, "{}", blake3::Hash::from(key)).and_then(|()| file.sync_all());
-    let linked = written.and_then(|()| fs::hard_link(&temporary, path));
-    fs::remove_file(&temporary)?;
-    match linked {
-        Err(error) if error.kind() != ErrorKind::AlreadyExists => Err(error),
+    let mut key = [0; blake3::KEY_LEN];
+    File::open("/dev/urandom")?.read_exact(&mut key)?;
+    let dir = path.parent().unwrap_or(Path::new(""));
+    DirBuilder::new().recursive(true).mode(0o700).create(dir)?;
+    // Only its owner can access the file. It gets its name when it is complete, and never replaces an existing file.
+    let mut file = tempfile::NamedTempFile::new_in(dir)?;
+    writeln!(file, "{}", blake3::Hash::from(key))?;
+    file.as_file().sync_all()?;
+    match file.persist_noclobber(path) {
+        Err(failed) if failed.error.kind() != ErrorKind::AlreadyExists => Err(failed.error),
         _ => Ok(()),
     }
 }

@@ -15,10 +15,11 @@ use std::convert::Infallible;
 use std::io;
 use std::pin::{Pin, pin};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
+use parking_lot::{Mutex, MutexGuard};
 use axum::Router;
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
@@ -158,7 +159,7 @@ fn within_descriptors(connections_max: usize) -> usize {
 
 impl Connections {
     fn lock(&self) -> MutexGuard<'_, HashMap<Id, (Arc<Connection>, AbortHandle)>> {
-        self.open.lock().unwrap_or_else(PoisonError::into_inner)
+        self.open.lock()
     }
 
     fn open(self: &Arc<Self>, stream: TcpStream, router: &Router, tasks: &mut JoinSet<()>) {
@@ -209,7 +210,7 @@ impl Connections {
 
 impl Connection {
     fn phase(&self) -> MutexGuard<'_, Phase> {
-        self.phase.lock().unwrap_or_else(PoisonError::into_inner)
+        self.phase.lock()
     }
 
     async fn serve(self: Arc<Self>, stream: TcpStream, router: Router) {

@@ -3,7 +3,7 @@
 use axum::body::Bytes;
 use axum::extract::State;
 use axum::response::Response as HttpResponse;
-use raftlab_core::{Index, ReadMode, Request, Sequence, SessionId};
+use raftlab_core::{Index, Request, Sequence, SessionId};
 use raftlab_node::api::{Code, Consistency, KvRequest, Opened, SessionRequest, Swapped, Value, Written};
 use raftlab_node::kv::{Command, Operation, Outcome, Response};
 use raftlab_node::node::{self, Reply};
@@ -45,9 +45,8 @@ async fn answer(app: &App, request: KvRequest) -> Result<HttpResponse, ErrorResp
             (Command::Execute { request: in_session(session)?, operation }, timeout_ms, true)
         }
     };
-    match app.ask(node::Request::Execute(command), true, timeout_ms).await? {
+    match app.ask(node::Request::Execute(command), timeout_ms).await? {
         Reply::Done(_, outcome) => outcome_response(outcome, is_swap),
-        Reply::Transferring(to) => Err(app.not_leader(Some(to))),
         other => Err(error_response(Code::Unknown, format!("unexpected reply to a command: {other:?}"))),
     }
 }
@@ -85,7 +84,7 @@ async fn get(
     consistency: Consistency,
     timeout_ms: Option<u64>,
 ) -> Result<HttpResponse, ErrorResponse> {
-    let has_lease = matches!(app.reads, ReadMode::Lease(_));
+    let has_lease = app.handle.status().features.lease().is_some();
     let ask = match consistency {
         Consistency::Stale => node::Request::GetStale(bytes(key)),
         Consistency::Lease if !has_lease => {
@@ -95,7 +94,7 @@ async fn get(
         }
         Consistency::Lease | Consistency::Linearizable => node::Request::Get(bytes(key)),
     };
-    match app.ask(ask, false, timeout_ms).await? {
+    match app.ask(ask, timeout_ms).await? {
         Reply::Value(Some(pair)) => {
             Ok(ok(&Value { value: Some(text(&pair.value)), revision: pair.revision.0 }))
         }

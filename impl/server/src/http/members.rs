@@ -32,36 +32,24 @@ pub async fn change(State(app): State<App>, body: Bytes) -> Result<Response, Err
 
 /// Carries out a request. Returns the index of its log entry, or 0 if it has none.
 async fn apply(app: &App, request: MemberRequest) -> Result<Index, ErrorResponse> {
-    match request {
+    let (request, successor) = match request {
         MemberRequest::AddLearner { server, peer, http } => {
-            let server = parse_name(&server)?;
-            let address = Address { peer, http };
+            let (server, address) = (parse_name(&server)?, Address { peer, http });
             check_address(&app.handle, server, address)?;
-            reconfigure(app, Request::Add(server, address)).await
+            (Request::Add(server, address), None)
         }
-        MemberRequest::Promote { server } => {
-            reconfigure(app, Request::Change(Change::Promote(parse_name(&server)?))).await
+        MemberRequest::Promote { server } => (Request::Change(Change::Promote(parse_name(&server)?)), None),
+        MemberRequest::Demote { server } => (Request::Change(Change::Demote(parse_name(&server)?)), None),
+        MemberRequest::Remove { server } => (Request::Change(Change::Remove(parse_name(&server)?)), None),
+        MemberRequest::MoveLeader { to } => parse_name(&to).map(|to| (Request::Transfer(to), Some(to)))?,
+    };
+    match app.ask(request, None).await? {
+        Reply::Done(id, _) => Ok(id.index),
+        Reply::Transferring(to) if successor == Some(to) => Ok(Index(0)),
+        Reply::Transferring(to) => {
+            Err(error_response(Code::Refused, format!("leadership is already moving to {to}: try again afterwards")))
         }
-        MemberRequest::Demote { server } => {
-            reconfigure(app, Request::Change(Change::Demote(parse_name(&server)?))).await
-        }
-        MemberRequest::Remove { server } => {
-            reconfigure(app, Request::Change(Change::Remove(parse_name(&server)?))).await
-        }
-        MemberRequest::MoveLeader { to } => {
-            let to = parse_name(&to)?;
-            match app.ask(Request::Transfer(to), true, None).await? {
-                Reply::Transferring(begun) if begun == to => Ok(Index(0)),
-                Reply::Transferring(other) => Err(error_response(
-                    Code::Refused,
-                    format!("leadership is already moving to {other}: try again afterwards"),
-                )),
-                other => Err(error_response(
-                    Code::Unknown,
-                    format!("unexpected reply to a leadership transfer: {other:?}"),
-                )),
-            }
-        }
+        other => Err(error_response(Code::Unknown, format!("unexpected reply to a change: {other:?}"))),
     }
 }
 
@@ -86,22 +74,6 @@ fn check_address(
     clash
         .filter(|_| status.leader == Some(status.server))
         .map_or(Ok(()), |message| Err(error_response(Code::Refused, message)))
-}
-
-async fn reconfigure(app: &App, request: Request) -> Result<Index, ErrorResponse> {
-    match app.ask(request, true, None).await? {
-        Reply::WasRemoved(server) => Err(error_response(
-            Code::Refused,
-            format!(
-                "{server} was removed from this cluster, and a name is never used twice: choose a new one"
-            ),
-        )),
-        Reply::Done(id, _) => Ok(id.index),
-        Reply::Transferring(to) => Err(app.not_leader(Some(to))),
-        other => {
-            Err(error_response(Code::Unknown, format!("unexpected reply to a membership change: {other:?}")))
-        }
-    }
 }
 
 fn parse_name(server: &str) -> Result<NodeId, ErrorResponse> {

@@ -33,14 +33,10 @@ pub async fn status(State(app): State<App>) -> Response {
 }
 
 /// Handles `GET /metrics`.
-pub async fn metrics(State(app): State<App>) -> Response {
-    match metrics::page(app.metrics()) {
-        Ok(text) => {
-            let kind = "application/openmetrics-text; version=1.0.0; charset=utf-8";
-            ([(header::CONTENT_TYPE, kind)], text).into_response()
-        }
-        Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()).into_response(),
-    }
+pub async fn metrics(State(app): State<App>) -> Result<Response, StatusCode> {
+    let text = metrics::page(app.metrics()).map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)?;
+    let kind = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+    Ok(([(header::CONTENT_TYPE, kind)], text).into_response())
 }
 
 /// Handles `GET /livez`: reports whether the core thread is running.
@@ -81,7 +77,7 @@ pub async fn snapshot(State(app): State<App>) -> Result<Response, ErrorResponse>
         let message = format!("{SNAPSHOTS_MAX} snapshot downloads are already running: try again later");
         return Err(error_response(Code::Busy, message));
     };
-    let Reply::Store(store) = app.ask(Request::Export, false, None).await? else {
+    let Reply::Store(store) = app.ask(Request::Export, None).await? else {
         return Err(error_response(Code::Malformed, "unexpected reply to a snapshot request"));
     };
     let kind = [(header::CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"))];
@@ -94,7 +90,7 @@ pub async fn snapshot(State(app): State<App>) -> Result<Response, ErrorResponse>
 
 /// Handles `GET /v1/chaos`: returns the active faults, and how often each kind was injected.
 pub async fn faults(State(app): State<App>) -> Response {
-    ok(&document(&app))
+    ok(&ChaosDocument { active: app.handle.faults(), fired: app.handle.shared().fired.counts() })
 }
 
 /// Handles `POST /v1/chaos`: injects a fault, or heals all faults.
@@ -115,9 +111,5 @@ pub async fn inject_fault(
         };
         error_response(code, error.to_string())
     })?;
-    Ok(ok(&document(&app)))
-}
-
-fn document(app: &App) -> ChaosDocument {
-    ChaosDocument { active: app.handle.faults(), fired: app.handle.shared().fired.counts() }
+    Ok(faults(State(app)).await)
 }

@@ -9,14 +9,13 @@ use std::time::{Duration, Instant};
 
 use raftlab_core::{Message, NodeId, Term, Time, Timer};
 use raftlab_node::chaos::Fault;
-use raftlab_node::clock::Clock;
+use raftlab_node::clock::{Clock, TRUE_RATE_PPM};
 use raftlab_node::event::EventKind;
 use raftlab_node::journal::Journal;
 use raftlab_node::kv::Command;
 use raftlab_node::node::{Event, Node, Output, Reply, Request, RequestId};
 use raftlab_node::peers::{Address, Peers};
 use raftlab_node::replica::Batch;
-use raftlab_node::role::Role;
 use raftlab_node::status::Status;
 use raftlab_node::wal::WriteError;
 use tracing::trace_span;
@@ -35,9 +34,6 @@ const WAIT_MAX: Duration = Duration::from_millis(50);
 /// Minimum time between two updates of the published status. Changes of the role, term, leader or membership are
 /// published at once.
 const PUBLISH_INTERVAL: Duration = Duration::from_millis(1);
-
-/// Rate of a correct clock, in parts per million.
-const NORMAL_RATE_PPM: u64 = 1_000_000;
 
 /// ID of the requests that the server makes itself. No client waits for their replies.
 const OWN_REQUEST: RequestId = RequestId(0);
@@ -173,38 +169,34 @@ impl Core {
             index = raft.log().last().index.0
         );
         let _entered = span.enter();
-        let event = match input {
+        match input {
             Input::Written(written) => {
                 let output = self.node.finish(self.now(), written?)?;
                 self.collect(output);
-                return Ok(());
             }
             Input::Message(from, message) => {
                 self.transport.note_received(from, &message.body);
-                Event::Receive { from, message }
+                self.step(Event::Receive { from, message })?;
             }
-            Input::Request(ask, respond) => {
+            Input::Request(request, respond) => {
                 self.request_id += 1;
                 self.clients.insert(RequestId(self.request_id), respond);
-                Event::Request(RequestId(self.request_id), ask)
+                self.step(Event::Request(RequestId(self.request_id), request))?;
             }
             Input::Amnesia(proof) => return Err(EndError::Amnesia(proof, self.address)),
-            Input::Snapshot(event) => event,
+            Input::Snapshot(event) => self.step(event)?,
             Input::Pause(span) => {
                 self.shared.fired.increment(Fault::Pause);
                 thread::sleep(span);
-                return Ok(());
             }
-            Input::ElectionTimeout => {
-                self.node.expire(Timer::Election, self.now());
-                return Ok(());
-            }
-            Input::Clock { rate_ppm, jump_us } => {
-                self.adjust_clock(rate_ppm, jump_us);
-                return Ok(());
-            }
-            Input::Stop => return Ok(()),
-        };
+            Input::ElectionTimeout => _ = self.node.expire(Timer::Election, self.now()),
+            Input::Clock { rate_ppm, jump_us } => self.adjust_clock(rate_ppm, jump_us),
+            Input::Stop => {}
+        }
+        Ok(())
+    }
+
+    fn step(&mut self, event: Event) -> Result<(), EndError> {
         let output = self.node.step(self.now(), event)?;
         self.collect(output);
         Ok(())
@@ -260,17 +252,12 @@ impl Core {
 
     /// Publishes the status if it changed or is due.
     fn publish_if_due(&mut self) {
-        if self.clock.rate_ppm() != NORMAL_RATE_PPM {
+        if self.clock.rate_ppm() != TRUE_RATE_PPM {
             self.shared.fired.increment(Fault::ClockRate);
         }
-        let raft = self.node.replica().raft();
         let before = self.shared.status();
-        let has_changed = before.term != raft.term()
-            || before.role != Role::of(raft)
-            || before.leader != raft.leader()
-            || before.membership != *raft.membership();
         let is_time = self.published.is_none_or(|last| last.elapsed() >= PUBLISH_INTERVAL);
-        if has_changed || is_time {
+        if is_time || before.is_outdated(&self.node) {
             self.publish(&before);
         }
     }
@@ -279,9 +266,13 @@ impl Core {
         let status = Status::of(&self.node);
         if status.peers != self.known {
             self.known = status.peers.clone();
-            self.transport.learn(&self.known);
+            self.transport.port.learn(&self.known);
         }
-        self.report_changes(before, &status);
+        for kind in before.changes(&status) {
+            let is_new_leader = matches!(kind, EventKind::Leader { .. });
+            self.shared.leader_changes.fetch_add(u64::from(is_new_leader), Ordering::Relaxed);
+            self.shared.emit(status.term, kind);
+        }
         self.shared.set_timers(self.now().0);
         self.shared.publish(status);
         self.published = Some(Instant::now());
@@ -299,16 +290,6 @@ impl Core {
         }
         self.address_recorded_in = term;
         let note = Request::Execute(Command::Note { server: own, address: self.address });
-        let output = self.node.step(self.now(), Event::Request(OWN_REQUEST, note))?;
-        self.collect(output);
-        Ok(())
-    }
-
-    fn report_changes(&self, before: &Status, after: &Status) {
-        for kind in before.changes(after) {
-            let is_new_leader = matches!(kind, EventKind::Leader { .. });
-            self.shared.leader_changes.fetch_add(u64::from(is_new_leader), Ordering::Relaxed);
-            self.shared.emit(after.term, kind);
-        }
+        self.step(Event::Request(OWN_REQUEST, note))
     }
 }

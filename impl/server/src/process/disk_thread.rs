@@ -4,7 +4,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use raftlab_core::{Time, Write};
-use raftlab_node::disk::FaultyDirectory;
+use raftlab_node::disk::Directory;
 use raftlab_node::replica::{Batch, Written};
 use raftlab_node::wal::{Wal, WriteError};
 
@@ -13,7 +13,7 @@ use super::shared::Shared;
 use super::{Input, STOP_CHECK_INTERVAL};
 
 /// The log, on a disk that supports fault injection.
-pub type Log = Wal<FaultyDirectory>;
+pub type Log = Wal<Directory>;
 
 /// Writes batches until the core thread ends or a write fails. While it is idle, it saves what peers have
 /// announced, and prepares the next log segment.

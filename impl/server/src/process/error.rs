@@ -2,7 +2,7 @@
 
 use std::io;
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use raftlab_core::NodeId;
 use raftlab_node::amnesia::Amnesia;
@@ -10,7 +10,7 @@ use raftlab_node::kv::RestoreError;
 use raftlab_node::peers::{Address, PeersError};
 use raftlab_node::wal::{OpenError, WriteError};
 use raftlab_node::wire::KeyError;
-use raftlab_units::DURATION_MAX;
+use raftlab_units::{DURATION_MAX, Failure};
 
 /// Reason why a server did not start.
 #[derive(Debug, thiserror::Error)]
@@ -73,6 +73,25 @@ pub enum StartError {
     Snapshot(#[from] RestoreError),
 }
 
+impl StartError {
+    /// Returns a function that adds a path to an I/O error.
+    pub(super) fn at(path: &Path) -> impl Fn(io::Error) -> StartError + Copy {
+        move |error| StartError::Directory { path: path.to_path_buf(), error }
+    }
+}
+
+impl From<StartError> for Failure {
+    fn from(error: StartError) -> Failure {
+        let failure = match error {
+            StartError::Log(error) => return error.into(),
+            StartError::ChaosExposed(_) => Failure::usage,
+            StartError::Listen { .. } | StartError::Directory { .. } | StartError::Key(KeyError::Io { .. } | KeyError::Missing(_)) => Failure::io,
+            _ => Failure::data,
+        };
+        failure(error.to_string())
+    }
+}
+
 /// Reason why a running server ended.
 #[derive(Debug, thiserror::Error)]
 pub enum EndError {
@@ -112,6 +131,17 @@ pub enum EndError {
     /// A thread panicked: a bug.
     #[error("a thread of the server panicked. This is a bug: the message of the panic is on stderr")]
     Panic,
+}
+
+impl From<EndError> for Failure {
+    fn from(error: EndError) -> Failure {
+        let failure = match error {
+            EndError::Full(_) | EndError::Disk(_) | EndError::Journal(_) => Failure::io,
+            EndError::Snapshot(_) | EndError::Amnesia(..) => Failure::data,
+            EndError::Panic => Failure::internal,
+        };
+        failure(error.to_string())
+    }
 }
 
 impl From<WriteError> for EndError {

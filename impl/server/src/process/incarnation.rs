@@ -6,7 +6,6 @@
 use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::Path;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use raftlab_node::disk::replace_file;
 
@@ -35,9 +34,7 @@ pub fn next(data_dir: &Path) -> Result<u64, StartError> {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(0),
         read => read.and_then(number),
     };
-    let clock = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_micros();
-    let clock = u64::try_from(clock).unwrap_or(0);
-    let next = last.map(|last| clock.max(last.saturating_add(1)));
+    let next = last.map(|last| super::shared::unix_micros().max(last.saturating_add(1)));
     let saved = next.and_then(|next| replace_file(&path, format!("{next}\n")).map(|()| next));
     saved.map_err(|error| StartError::Directory { path, error })
 }

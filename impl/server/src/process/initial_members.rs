@@ -10,7 +10,7 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 use raftlab_core::{Config, NodeId};
-use raftlab_node::disk::{FaultyDirectory, replace_file};
+use raftlab_node::disk::{Directory, replace_file};
 use raftlab_node::wal;
 
 use super::StartError;
@@ -27,7 +27,7 @@ const FILE: &str = "founders";
 pub fn check(data_dir: &Path, config: &Config, allow_others: bool) -> Result<(), StartError> {
     let members = config.initial_membership().to_string();
     let path = data_dir.join(FILE);
-    let failed = |error| StartError::Directory { path: path.clone(), error };
+    let failed = StartError::at(&path);
     match fs::read_to_string(&path) {
         Ok(first) if first.trim() == members || allow_others => Ok(()),
         Ok(first) => Err(StartError::OtherMembers { first: first.trim().to_string(), now: members }),
@@ -45,13 +45,12 @@ pub fn check(data_dir: &Path, config: &Config, allow_others: bool) -> Result<(),
 ///
 /// Returns an error if the log is gone, or a directory cannot be read.
 pub fn check_log(
-    disk: &FaultyDirectory,
+    disk: &Directory,
     log_dir: &Path,
     data_dir: &Path,
     server: NodeId,
 ) -> Result<(), StartError> {
-    let failed = |error| StartError::Directory { path: log_dir.to_path_buf(), error };
-    if data_dir.join(FILE).exists() && wal::is_new(disk).map_err(failed)? {
+    if data_dir.join(FILE).exists() && wal::is_new(disk).map_err(StartError::at(log_dir))? {
         let (log_dir, data_dir) = (log_dir.to_path_buf(), data_dir.to_path_buf());
         return Err(StartError::LogGone { server, log_dir, data_dir });
     }

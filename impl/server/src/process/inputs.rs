@@ -6,7 +6,7 @@ use std::sync::mpsc::{SyncSender, TrySendError};
 
 use mio::Waker;
 
-use super::Input;
+use super::{Input, Rejected};
 
 /// Sends inputs to the core thread. All clones share one queue.
 #[derive(Clone, Debug)]
@@ -22,28 +22,17 @@ pub struct SocketWaker {
     pub waker: Waker,
 }
 
-/// Reason why an input was not sent.
-#[derive(Debug)]
-pub enum SendError {
-    /// The queue is full.
-    Full,
-    /// The core thread has ended.
-    Closed,
-}
-
 impl Inputs {
     /// Sends an input if the queue has room.
     ///
     /// # Errors
     ///
     /// Returns an error if the queue is full or the core thread has ended.
-    pub fn try_send(&self, input: Input) -> Result<(), SendError> {
-        self.queue.try_send(input).map_err(|error| match error {
-            TrySendError::Full(_) => SendError::Full,
-            TrySendError::Disconnected(_) => SendError::Closed,
-        })?;
-        self.wake();
-        Ok(())
+    pub fn try_send(&self, input: Input) -> Result<(), Rejected> {
+        self.queue.try_send(input).map(|()| self.wake()).map_err(|error| match error {
+            TrySendError::Full(_) => Rejected::Busy,
+            TrySendError::Disconnected(_) => Rejected::Stopped,
+        })
     }
 
     /// Sends an input, and waits for room if the queue is full.
@@ -51,10 +40,8 @@ impl Inputs {
     /// # Errors
     ///
     /// Returns an error if the core thread has ended.
-    pub fn send(&self, input: Input) -> Result<(), SendError> {
-        self.queue.send(input).map_err(|_| SendError::Closed)?;
-        self.wake();
-        Ok(())
+    pub fn send(&self, input: Input) -> Result<(), Rejected> {
+        self.queue.send(input).map(|()| self.wake()).map_err(|_| Rejected::Stopped)
     }
 
     fn wake(&self) {

@@ -3,9 +3,10 @@
 //! The core thread writes the status, and others read it. The Raft core never depends on any of this.
 
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use parking_lot::{Mutex, MutexGuard};
 use raftlab_core::{NodeId, Term};
 use raftlab_node::amnesia::AmnesiaGuard;
 use raftlab_node::chaos::{FaultCounters, Links};
@@ -85,18 +86,18 @@ impl Shared {
 
     /// Returns the last published status.
     pub fn status(&self) -> Arc<Status> {
-        Arc::clone(&self.status.lock().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.status.lock())
     }
 
     /// Locks the guard against lost data. Its clock is [`micros`](Shared::micros).
     pub(super) fn amnesia(&self) -> MutexGuard<'_, AmnesiaGuard> {
-        self.amnesia.lock().unwrap_or_else(PoisonError::into_inner)
+        self.amnesia.lock()
     }
 
     /// Publishes a new status.
     pub fn publish(&self, status: Status) {
         self.published_at_us.store(self.micros(), Ordering::Relaxed);
-        *self.status.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(status);
+        *self.status.lock() = Arc::new(status);
     }
 
     /// Publishes the time of the clock that drives the timers.
@@ -113,8 +114,7 @@ impl Shared {
 
     /// Returns the time since the core thread last published a status.
     pub fn since_published(&self) -> Duration {
-        let spoke_at = Duration::from_micros(self.published_at_us.load(Ordering::Relaxed));
-        self.uptime().saturating_sub(spoke_at)
+        Duration::from_micros(self.micros().saturating_sub(self.published_at_us.load(Ordering::Relaxed)))
     }
 
     /// Logs an event, and sends it to all readers.
@@ -128,14 +128,9 @@ impl Shared {
         self.events.subscribe()
     }
 
-    /// Returns the time since the start of the process.
-    pub fn uptime(&self) -> Duration {
-        self.started.elapsed()
-    }
-
     /// Returns the time since the start of the process, in microseconds.
     pub fn micros(&self) -> u64 {
-        micros(self.uptime())
+        micros(self.started.elapsed())
     }
 
     /// Returns whether the process has ended or is stopping.
@@ -151,12 +146,16 @@ impl Shared {
 
 /// Writes an event that happens now to the log, as a sentence and as JSON, and returns it.
 pub fn log_event(server: NodeId, term: Term, kind: EventKind) -> Event {
-    let unix_us = micros(SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default());
-    let event = Event { unix_us, server: server.to_string(), term: term.0, kind };
+    let event = Event { unix_us: unix_micros(), server: server.to_string(), term: term.0, kind };
     match event.kind {
         EventKind::Panicked { .. } => tracing::error!(event = %event.json(), "a thread panicked"),
         EventKind::Fault { .. } => tracing::warn!(event = %event.json(), "{event}"),
         _ => tracing::info!(event = %event.json(), "{event}"),
     }
     event
+}
+
+/// Returns the wall-clock time, in microseconds since 1970.
+pub fn unix_micros() -> u64 {
+    micros(SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default())
 }

@@ -6,24 +6,25 @@
 //! datagram without a message, and so tells it the new incarnation. Later greetings tell it about synced writes
 //! ([`amnesia`](raftlab_node::amnesia)).
 
-use std::cmp::Reverse;
-use std::collections::{BTreeMap, BinaryHeap};
+use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, UdpSocket};
-use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
-use std::sync::{Arc, PoisonError, RwLock};
-use std::time::Instant;
+use std::sync::Arc;
+use std::time::Duration;
 
-use raftlab_core::{Body, Message, NodeId, Time};
+use parking_lot::{Condvar, Mutex, RwLock};
+use raftlab_core::{Body, Message, NodeId, Span, Time};
 use raftlab_node::chaos::Delivery;
 use raftlab_node::peers::{Address, Peers};
+use raftlab_node::queue::Queue;
 use raftlab_node::traffic::Kind;
 use raftlab_node::wire::{Codec, DATAGRAM_BYTES_MAX, Dropped, InFlight, Received, VERSION, coalesce};
+use raftlab_units::micros;
 use tracing::warn;
 
-use super::inputs::{Inputs, SendError};
+use super::inputs::Inputs;
 use super::shared::Shared;
-use super::{Input, STOP_CHECK_INTERVAL};
+use super::{Input, Rejected, STOP_CHECK_INTERVAL};
 
 /// Addresses of the known servers, shared between threads.
 pub type KnownPeers = Arc<RwLock<Peers>>;
@@ -34,33 +35,25 @@ pub struct Port {
     pub socket: UdpSocket,
     pub shared: Arc<Shared>,
     codec: Codec,
-    known: KnownPeers,
-    /// Queue for datagrams that a link fault delays. Only present with fault injection.
-    delay_queue: Option<Sender<Delayed>>,
+    pub known: KnownPeers,
+    /// Datagrams that a link fault holds back.
+    delayed: Mutex<Queue<Datagram>>,
+    /// Wakes up the thread that delivers them.
+    delayed_changed: Condvar,
 }
 
 /// Sender of the core thread's messages.
 #[derive(Debug)]
 pub struct Transport {
-    port: Arc<Port>,
+    pub port: Arc<Port>,
     datagram: Vec<u8>,
     /// Messages with log entries that are not acknowledged yet, by follower.
     in_flight: BTreeMap<NodeId, InFlight>,
 }
 
-/// Request to the thread that delays datagrams.
-#[derive(Debug)]
-pub enum Delayed {
-    /// Holds back a datagram until this time.
-    Until(Instant, Datagram),
-    /// Takes out a held-back message: its receiver, and its place among those to it, from 0. The reply has its
-    /// destination and its bytes.
-    Take(NodeId, usize, Sender<(SocketAddr, Vec<u8>)>),
-}
-
 /// Delayed datagram.
-#[derive(Debug)]
-pub enum Datagram {
+#[derive(Clone, Debug)]
+enum Datagram {
     /// Outgoing datagram: the receiver of its message (`None` for a greeting), its destination, and its bytes.
     Out(Option<NodeId>, SocketAddr, Vec<u8>),
     /// Received datagram and its length.
@@ -69,23 +62,14 @@ pub enum Datagram {
 
 impl Port {
     /// Returns a port that uses this socket and knows no other server yet.
-    pub fn new(
-        socket: UdpSocket,
-        codec: Codec,
-        shared: Arc<Shared>,
-        delay_queue: Option<Sender<Delayed>>,
-    ) -> Port {
-        Port { socket, shared, codec, known: KnownPeers::default(), delay_queue }
-    }
-
-    /// Returns the addresses of the known servers. They are shared, and change as this server learns new ones.
-    pub fn known(&self) -> KnownPeers {
-        Arc::clone(&self.known)
+    pub fn new(socket: UdpSocket, codec: Codec, shared: Arc<Shared>) -> Port {
+        let (known, delayed, delayed_changed) = Default::default();
+        Port { socket, shared, codec, known, delayed, delayed_changed }
     }
 
     /// Adds or replaces the addresses of other servers, and greets each server whose address is new.
     pub fn learn(&self, peers: &Peers) {
-        let mut known = self.known.write().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.known.write();
         let is_new = |server| known.get(server).map(|old| old.peer) != peers.get(server).map(|new| new.peer);
         let new: Vec<_> =
             peers.names().filter(|server| *server != self.codec.own() && is_new(*server)).collect();
@@ -99,11 +83,9 @@ impl Port {
     /// Sends a message now that a link fault holds back, or drops it. `place` selects it: 0 is the oldest to this
     /// receiver. Returns whether there was one.
     pub fn release(&self, to: NodeId, place: usize, is_dropped: bool) -> bool {
-        let (reply, taken) = channel();
-        // Without a message, the thread drops `reply`.
-        let _ =
-            self.delay_queue.as_ref().map(move |queue| queue.send(Delayed::Take(to, place, reply)).is_ok());
-        let Ok((address, bytes)) = taken.recv() else { return false };
+        let is_wanted = |held: &Datagram| matches!(held, Datagram::Out(receiver, ..) if *receiver == Some(to));
+        let taken = self.delayed.lock().take(Time(0), place, is_wanted);
+        let Some(Datagram::Out(_, address, bytes)) = taken else { return false };
         is_dropped || self.socket.send_to(&bytes, address).is_ok()
     }
 
@@ -115,7 +97,7 @@ impl Port {
     /// Sends a message, or a greeting if there is none. `datagram` is a buffer that can be reused.
     fn send(&self, to: NodeId, message: Option<Message>, datagram: &mut Vec<u8>) {
         let kind = message.as_ref().map(|message| Kind::of(&message.body));
-        let address = self.known.read().unwrap_or_else(PoisonError::into_inner).get(to);
+        let address = self.known.read().get(to);
         let now = self.shared.micros();
         let claims = self.shared.amnesia().send(to, Time(now));
         let header = self.shared.traffic.next(to, claims, now);
@@ -128,27 +110,53 @@ impl Port {
     }
 
     fn send_through_link(&self, to: NodeId, address: SocketAddr, kind: Option<Kind>, datagram: &[u8]) {
-        let Some(delay_queue) = &self.delay_queue else { return self.send_now(address, kind, datagram) };
         match self.shared.links.delivery(to, true, &self.shared.fired) {
-            Delivery::Immediate => self.send_now(address, kind, datagram),
+            // A datagram that the system cannot send is lost.
+            Delivery::Immediate => match self.socket.send_to(datagram, address) {
+                Ok(bytes) => self.shared.traffic.sent(kind, bytes),
+                Err(_) => self.shared.traffic.unsent(),
+            },
             Delivery::Lost => {}
             Delivery::Delayed(delays) => {
-                let now = Instant::now();
-                for delay in delays {
+                for _ in &delays {
                     self.shared.traffic.sent(kind, datagram.len());
-                    let datagram = Datagram::Out(kind.map(|_| to), address, datagram.to_vec());
-                    // This fails only if the thread that delivers delayed datagrams has ended, at shutdown.
-                    let _ = delay_queue.send(Delayed::Until(now + delay, datagram));
                 }
+                self.hold_back(&Datagram::Out(kind.map(|_| to), address, datagram.to_vec()), delays);
             }
         }
     }
 
-    fn send_now(&self, address: SocketAddr, kind: Option<Kind>, datagram: &[u8]) {
-        // A datagram that the system cannot send is lost.
-        match self.socket.send_to(datagram, address) {
-            Ok(bytes) => self.shared.traffic.sent(kind, bytes),
-            Err(_) => self.shared.traffic.unsent(),
+    /// Queues one copy of a datagram for each delay.
+    fn hold_back(&self, datagram: &Datagram, delays: Vec<Duration>) {
+        let now = Time(self.shared.micros());
+        for delay in delays {
+            self.delayed.lock().push(now.after(Span(micros(delay))), datagram.clone());
+        }
+        self.delayed_changed.notify_one();
+    }
+
+    /// Sends or delivers each datagram that was held back when it is due, until the process ends.
+    pub fn deliver_delayed(&self, core: &Inputs) {
+        while !self.shared.is_stopping() {
+            let (mut delayed, now) = (self.delayed.lock(), self.shared.micros());
+            let Some((_, datagram)) = delayed.pop(Time(now)) else {
+                let wait = delayed.next_at().map_or(Duration::MAX, |at| Duration::from_micros(at.0 - now));
+                self.delayed_changed.wait_for(&mut delayed, wait.min(STOP_CHECK_INTERVAL));
+                continue;
+            };
+            // Accepting a datagram may send a greeting, which may be held back.
+            drop(delayed);
+            match datagram {
+                Datagram::Out(_, address, bytes) => _ = self.socket.send_to(&bytes, address),
+                Datagram::In(received, bytes) => self.deliver(core, self.accept(*received, bytes)),
+            }
+        }
+    }
+
+    /// Hands an input to the core thread, if there is one and the queue has room.
+    fn deliver(&self, core: &Inputs, input: Option<Input>) {
+        if let Some(Err(Rejected::Busy)) = input.map(|input| core.try_send(input)) {
+            self.shared.traffic.overflowed();
         }
     }
 
@@ -165,20 +173,13 @@ impl Port {
         // The sender may have joined while this server was down. Its address is in a log entry that only the leader
         // can send, and the leader may be that very server.
         if !self.knows(received.from) {
-            let mut known = self.known.write().unwrap_or_else(PoisonError::into_inner);
+            let mut known = self.known.write();
             known.insert(received.from, Address { peer: source, http: None });
         }
-        let Some(delay_queue) = &self.delay_queue else { return self.accept(received, bytes.len()) };
         match self.shared.links.delivery(received.from, false, &self.shared.fired) {
             Delivery::Immediate => return self.accept(received, bytes.len()),
             Delivery::Lost => {}
-            Delivery::Delayed(delays) => {
-                let now = Instant::now();
-                for delay in delays {
-                    let datagram = Datagram::In(Box::new(received.clone()), bytes.len());
-                    let _ = delay_queue.send(Delayed::Until(now + delay, datagram));
-                }
-            }
+            Delivery::Delayed(delays) => self.hold_back(&Datagram::In(received.into(), bytes.len()), delays),
         }
         None
     }
@@ -229,7 +230,7 @@ impl Port {
     }
 
     fn knows(&self, server: NodeId) -> bool {
-        self.known.read().unwrap_or_else(PoisonError::into_inner).get(server).is_some()
+        self.known.read().get(server).is_some()
     }
 
     /// Logs why datagrams of a peer are dropped, if an operator can fix the cause. At most one message per minute and
@@ -256,11 +257,6 @@ impl Transport {
     /// Returns a transport that sends through this port.
     pub fn new(port: Arc<Port>) -> Transport {
         Transport { port, datagram: Vec::new(), in_flight: BTreeMap::new() }
-    }
-
-    /// Adds addresses from the log, which are newer than those from flags.
-    pub fn learn(&self, peers: &Peers) {
-        self.port.learn(peers);
     }
 
     /// Sends all messages, and empties the list. Messages that cannot be sent are lost.
@@ -322,10 +318,10 @@ impl Listener {
     pub fn listen(&mut self, core: &Inputs) {
         while !self.port.shared.is_stopping() {
             match self.next() {
-                Ok(Some(input)) => deliver(core, input, &self.port.shared),
+                Ok(input) => self.port.deliver(core, input),
                 Err(error) if error.kind() == ErrorKind::InvalidInput => return,
                 // The read timed out, or the system reports that an earlier datagram reached a closed port.
-                Ok(None) | Err(_) => {}
+                Err(_) => {}
             }
         }
     }
@@ -338,56 +334,5 @@ impl Listener {
     pub fn next(&mut self) -> io::Result<Option<Input>> {
         let (len, source) = self.port.socket.recv_from(&mut self.bytes)?;
         Ok(self.port.read(&self.bytes[..len], source))
-    }
-}
-
-fn deliver(core: &Inputs, input: Input, shared: &Shared) {
-    if let Err(SendError::Full) = core.try_send(input) {
-        shared.traffic.overflowed();
-    }
-}
-
-/// Sends or delivers each delayed datagram when it is due, until the process ends. This simulates slow links.
-pub fn deliver_delayed(delayed: &Receiver<Delayed>, port: &Port, core: &Inputs) {
-    let mut due: BinaryHeap<Reverse<(Instant, u64)>> = BinaryHeap::new();
-    let mut waiting: BTreeMap<u64, Datagram> = BTreeMap::new();
-    let mut count = 0;
-    while !port.shared.is_stopping() {
-        let wait = due
-            .peek()
-            .map_or(STOP_CHECK_INTERVAL, |Reverse((at, _))| at.saturating_duration_since(Instant::now()));
-        match delayed.recv_timeout(wait.min(STOP_CHECK_INTERVAL)) {
-            Ok(Delayed::Until(at, datagram)) => {
-                count += 1;
-                due.push(Reverse((at, count)));
-                waiting.insert(count, datagram);
-            }
-            Ok(Delayed::Take(to, place, reply)) => {
-                let is_wanted = |datagram: &Datagram| matches!(datagram, Datagram::Out(receiver, ..) if *receiver == Some(to));
-                let found = waiting
-                    .iter()
-                    .filter(|(_, datagram)| is_wanted(datagram))
-                    .nth(place)
-                    .map(|(count, _)| *count);
-                if let Some(Datagram::Out(_, address, bytes)) = found.and_then(|count| waiting.remove(&count))
-                {
-                    let _ = reply.send((address, bytes));
-                }
-            }
-            Err(RecvTimeoutError::Timeout) => {}
-            Err(RecvTimeoutError::Disconnected) => return,
-        }
-        while due.peek().is_some_and(|Reverse((at, _))| *at <= Instant::now()) {
-            let datagram = due.pop().and_then(|Reverse((_, count))| waiting.remove(&count));
-            match datagram {
-                Some(Datagram::Out(_, address, bytes)) => _ = port.socket.send_to(&bytes, address),
-                Some(Datagram::In(received, bytes)) => {
-                    if let Some(input) = port.accept(*received, bytes) {
-                        deliver(core, input, &port.shared);
-                    }
-                }
-                None => {}
-            }
-        }
     }
 }

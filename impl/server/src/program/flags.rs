@@ -11,9 +11,9 @@ use raftlab_core::{Config, NodeId, Voters};
 use raftlab_node::peers::{Address, Peers, server_name};
 use raftlab_node::protocol::{FLAGS, MAX_ENTRIES, Protocol};
 use raftlab_node::wire::{Key, Limits};
+use raftlab_units::Failure;
 use tracing_subscriber::filter::Targets;
 
-use super::Failure;
 use crate::http::CONNECTIONS_MAX;
 use crate::http::guard::Access;
 use crate::process::Options;
@@ -166,7 +166,7 @@ impl Flags {
     ///
     /// Returns an error if flags are invalid or contradict each other.
     pub fn options(&self) -> Result<Options, Failure> {
-        let usage = |error: &dyn std::fmt::Display| Failure::Usage(error.to_string());
+        let usage = |error: &dyn std::fmt::Display| Failure::usage(error.to_string());
         // Take the seed for election timeouts from the operating system, so that it differs at each start.
         let settings =
             self.raft.0.settings(RandomState::new().hash_one(())).map_err(|error| usage(&error))?;
@@ -175,11 +175,7 @@ impl Flags {
         let config = config.with_max_chunk(limits.chunk_bytes_max()).map_err(|error| usage(&error))?;
         let cluster = cluster_id(&self.initial_cluster_token);
         let key_file = self.cluster_key_file.clone().or_else(|| Key::default_file(cluster));
-        let no_home = || {
-            Failure::Usage(
-                "there is no home directory for the cluster's key file: set --cluster-key-file".into(),
-            )
-        };
+        let no_home = "there is no home directory for the cluster's key file: set --cluster-key-file";
         Ok(Options {
             cluster,
             config,
@@ -187,7 +183,7 @@ impl Flags {
             address: Address { peer: self.listen_peer, http: self.advertised_http() },
             data_dir: self.data_dir.clone(),
             wal_dir: self.wal_dir.clone(),
-            key_file: key_file.ok_or_else(no_home)?,
+            key_file: key_file.ok_or_else(|| Failure::usage(no_home))?,
             limits,
             settings,
             is_synced: self.fsync == Fsync::Always,
@@ -206,7 +202,7 @@ impl Flags {
     pub fn access(&self) -> Result<Access, Failure> {
         let is_allowed = self.insecure || self.reverse_proxy.is_some() || self.listen_http.ip().is_loopback();
         if !is_allowed {
-            return Err(Failure::Usage(format!(
+            return Err(Failure::usage(format!(
                 "--listen-http {}: every machine that reaches this address could read and write, because requests \
                  are not authenticated. Listen on 127.0.0.1 behind a reverse proxy on this machine, allow a proxy on \
                  another machine with --reverse-proxy, or accept the risk with --insecure",
@@ -229,14 +225,14 @@ impl Flags {
             ClusterState::Existing => Config::joining(name, MAX_ENTRIES),
             ClusterState::New => {
                 let own = cluster.get(name).ok_or_else(|| {
-                    Failure::Usage(format!(
+                    Failure::usage(format!(
                         "--name {name} is not in --initial-cluster {cluster}: add {name}={}, or set \
                          --initial-cluster-state existing to join an existing cluster",
                         self.listen_peer
                     ))
                 })?;
                 if own.peer != self.listen_peer {
-                    return Err(Failure::Usage(format!(
+                    return Err(Failure::usage(format!(
                         "--initial-cluster has {name}={}, but --listen-peer is {}: use the same address for both",
                         own.peer, self.listen_peer
                     )));
@@ -244,7 +240,7 @@ impl Flags {
                 Config::new(name, Voters::new(cluster.names()), MAX_ENTRIES)
             }
         };
-        config.map_err(|error| Failure::Usage(error.to_string()))
+        config.map_err(|error| Failure::usage(error.to_string()))
     }
 }
 

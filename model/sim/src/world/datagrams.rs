@@ -52,7 +52,7 @@ impl World {
     fn claims(&mut self, from: NodeId, to: NodeId) -> Claims {
         let Some(server) = self.servers.get_mut(&from) else { return Claims::default() };
         let local = server.clock.now(self.now);
-        server.incarnation.as_mut().map(|running| running.claims(to, local)).unwrap_or_default()
+        server.incarnation.as_mut().map(|running| running.host.amnesia.send(to, local)).unwrap_or_default()
     }
 
     /// Delivers one of the messages in flight from `from` to `to` now. `place` selects it: 0 is the oldest. Returns

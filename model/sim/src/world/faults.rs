@@ -1,21 +1,24 @@
 //! Fault injection: crashes, pauses, and faulty links, disks and clocks.
 
-use raftlab_core::{NodeId, Span};
+use raftlab_core::{NodeId, Span, Timer};
 use raftlab_node::chaos::{Direction, DiskFault, Fault, LinkFault};
-use raftlab_node::disk::MemoryDisk;
+use raftlab_node::clock::TRUE_RATE_PPM;
+use raftlab_node::disk::{self, MemoryDisk};
 use raftlab_node::wal::Damage;
-use rand_chacha::ChaCha8Rng;
+use rand_chacha::rand_core::RngCore;
 
 use super::{Scheduled, World};
-use crate::client::{AttemptResult, ClientId};
-use crate::server::{Server, TRUE_RATE_PPM};
+use crate::client::AttemptResult;
+use crate::incarnation::Incarnation;
+
+/// Upper bound for the disk operations that take effect when a crash interrupts a write.
+const OPERATIONS_MAX: u32 = 8;
 
 impl World {
     /// Kills a server's process, as `kill -9` does. The machine keeps running, so the next start finds everything
     /// that was written, synced or not. Returns whether the server was running.
     pub fn kill(&mut self, id: NodeId) -> bool {
-        let now = self.now;
-        self.end(id, false, |server, rng| server.kill(now, rng))
+        self.end(id, false)
     }
 
     /// Cuts the power of a server's machine, whether the server is running or not. Unsynced writes may be lost.
@@ -23,35 +26,34 @@ impl World {
     pub fn cut_power(&mut self, id: NodeId) -> bool {
         let was_up = self.kill(id);
         if let Some(server) = self.servers.get_mut(&id) {
-            server.cut_power(&mut self.rng);
+            // Each unsynced sector is kept or lost at random.
+            server.disk = server.disk.crash(|| self.rng.next_u32() & 1 == 0);
         }
         was_up
     }
 
     /// Stops a server in an orderly way. Returns whether the server was running.
     pub fn stop(&mut self, id: NodeId) -> bool {
-        self.end(id, true, |server, _| server.stop())
+        self.end(id, true)
     }
 
-    fn end(
-        &mut self,
-        id: NodeId,
-        is_orderly: bool,
-        end: impl FnOnce(&mut Server, &mut ChaCha8Rng) -> Vec<(ClientId, u64)>,
-    ) -> bool {
-        let Some(server) = self.servers.get_mut(&id).filter(|server| server.is_up()) else { return false };
-        let incarnation = server.incarnations;
-        for (client, attempt) in end(server, &mut self.rng) {
+    fn end(&mut self, id: NodeId, is_orderly: bool) -> bool {
+        let Some(server) = self.servers.get_mut(&id) else { return false };
+        let Some(running) = server.incarnation.take() else { return false };
+        let killed_after = (!is_orderly).then(|| u64::from(self.rng.next_u32() % OPERATIONS_MAX));
+        let (incarnation, (disk, clients)) = (server.incarnations, running.end(self.now, killed_after));
+        server.disk = disk;
+        for (client, attempt) in clients {
             self.answer(client, attempt, AttemptResult::Broken);
         }
         self.watch.server_ended(id, incarnation, is_orderly);
         true
     }
 
-    /// Pauses a server for the duration `lasts`. Its process is not told about the pause. Returns whether the server
+    /// Pauses a server for a time. Its process is not told about the pause. Returns whether the server
     /// was running.
-    pub fn pause(&mut self, id: NodeId, lasts: Span) -> bool {
-        let until = self.now.after(lasts);
+    pub fn pause(&mut self, id: NodeId, duration: Span) -> bool {
+        let until = self.now.after(duration);
         let Some(server) = self.servers.get_mut(&id) else { return false };
         let incarnation = server.incarnations;
         let Some(running) = &mut server.incarnation else { return false };
@@ -66,7 +68,7 @@ impl World {
     pub fn fire_election_timer(&mut self, id: NodeId) -> bool {
         let Some(server) = self.servers.get_mut(&id) else { return false };
         let (local, incarnation) = (server.clock.now(self.now), server.incarnations);
-        let is_fired = server.incarnation.as_mut().is_some_and(|running| running.fire_election_timer(local));
+        let is_fired = server.incarnation.as_mut().is_some_and(|up| up.host.node.expire(Timer::Election, local));
         if is_fired {
             self.queue.push(self.now, Scheduled::Wakeup { server: id, incarnation });
         }
@@ -84,7 +86,9 @@ impl World {
     pub fn set_disk(&mut self, id: NodeId, fault: DiskFault) {
         let Some(server) = self.servers.get_mut(&id) else { return };
         let incarnation = server.incarnations;
-        if let Some(took) = server.set_disk(fault, &self.physics, &mut self.rng) {
+        server.disk_fault = fault;
+        if !fault.stall && server.incarnation.as_mut().is_some_and(Incarnation::end_stall) {
+            let took = self.physics.sync.draw(&mut self.rng);
             self.queue.push(self.now.after(took), Scheduled::DiskFinished { server: id, incarnation });
         }
     }
@@ -92,7 +96,7 @@ impl World {
     /// Makes the next write of a running server fail, or its sync. Without a host bug, the server then ends.
     pub fn fail_write(&mut self, id: NodeId) {
         if let Some(server) = self.servers.get(&id).filter(|server| server.is_up()) {
-            server.fail_write(&mut self.rng);
+            server.disk.inject_fault(1 + u64::from(self.rng.next_u32() % 2), disk::Fault::Error);
         }
     }
 
@@ -125,7 +129,8 @@ impl World {
         self.set_disk(id, DiskFault::default());
         if let Some(server) = self.servers.get_mut(&id) {
             server.links.heal();
-            server.cancel_write_failure();
+            // This cancels a failure of the next write.
+            server.disk.inject_fault(u64::MAX, disk::Fault::Error);
             server.run_clock_at(TRUE_RATE_PPM, self.now);
         }
         self.schedule_wakeup(id);
@@ -135,7 +140,7 @@ impl World {
     /// log instead, returns the index of the first lost entry. Returns `None` if the server is running or has no log.
     pub fn damage_log(&mut self, id: NodeId, damage: Damage) -> Option<(String, usize)> {
         let server = self.servers.get_mut(&id).filter(|server| !server.is_up())?;
-        server.rot(damage, self.spec.segment_bytes, &mut self.rng)
+        server.damage_log(damage, self.spec.segment_bytes, &mut self.rng)
     }
 
     /// Makes a copy of a server's disk as it is now, for [`restore_disk`](World::restore_disk).

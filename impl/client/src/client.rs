@@ -116,7 +116,12 @@ impl Client {
     ///
     /// Returns an error if the value was not written, or the outcome is unknown.
     pub async fn put(&mut self, key: &str, value: &str) -> Result<Written, Failure> {
-        let make = |session, timeout_ms| KvRequest::Put { key: key.into(), value: value.into(), session, timeout_ms };
+        let make = |session, timeout_ms| KvRequest::Put {
+            key: key.into(),
+            value: value.into(),
+            session,
+            timeout_ms,
+        };
         self.command(make).await
     }
 

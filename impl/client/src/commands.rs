@@ -106,7 +106,10 @@ impl Context<'_> {
     fn client(&self) -> Result<Client, EndpointError> {
         let (timeout, in_session) = (self.flags.timeout, !self.flags.no_session);
         let (attempt_timeout, seed) = (timeout.min(ATTEMPT_MAX), RandomState::new().hash_one(()));
-        Client::new(&self.endpoints, Options { timeout, attempt_timeout, in_session, seed, ..Options::default() })
+        Client::new(
+            &self.endpoints,
+            Options { timeout, attempt_timeout, in_session, seed, ..Options::default() },
+        )
     }
 
     /// Returns a connection to one server.
@@ -129,10 +132,19 @@ impl Context<'_> {
     }
 
     /// Prints several results: as a table, as lines, or as JSON. `columns` are separated by commas.
-    fn print_rows(&mut self, json: impl Serialize, columns: &str, rows: &[Vec<String>]) -> Result<(), Failure> {
+    fn print_rows(
+        &mut self,
+        json: impl Serialize,
+        columns: &str,
+        rows: &[Vec<String>],
+    ) -> Result<(), Failure> {
         let text = if self.flags.write_out == WriteOut::Table {
             let mut table = Table::new();
-            table.load_preset(presets::UTF8_BORDERS_ONLY).set_header(columns.split(", ")).add_rows(rows).to_string()
+            table
+                .load_preset(presets::UTF8_BORDERS_ONLY)
+                .set_header(columns.split(", "))
+                .add_rows(rows)
+                .to_string()
         } else {
             rows.iter().map(|row| row.join("\t")).collect::<Vec<_>>().join("\n")
         };

@@ -16,17 +16,19 @@ use crate::stub::{Cluster, Fault};
 
 /// Exit code and output of a command.
 #[derive(Debug)]
-struct Finished {
-    exit: Option<i32>,
-    stdout: String,
-    stderr: String,
+pub struct Finished {
+    pub exit: Option<i32>,
+    pub stdout: String,
+    pub stderr: String,
 }
 
-fn run(endpoints: &str, arguments: &[&str]) -> Finished {
+pub fn run(endpoints: &str, arguments: &[&str]) -> Finished {
     let (mut stdout, mut stderr) = (Vec::new(), Vec::new());
     let (exit, error) = match Cli::try_parse_from(["client"].iter().chain(arguments)) {
-        Ok(cli) => execute(cli, || Some(endpoints.into()), &mut stdout, &mut stderr)
-            .map_or_else(|failure| (failure.exit.into(), format!("error: {failure}\n")), |()| (0, String::new())),
+        Ok(cli) => execute(cli, || Some(endpoints.into()), &mut stdout, &mut stderr).map_or_else(
+            |failure| (failure.exit.into(), format!("error: {failure}\n")),
+            |()| (0, String::new()),
+        ),
         Err(error) => (error.exit_code(), error.to_string()),
     };
     let text = |bytes| String::from_utf8(bytes).unwrap();
@@ -133,7 +135,12 @@ fn a_closed_stdout_is_not_an_error() {
     let (reader, mut writer) = std::io::pipe().unwrap();
     drop(reader);
     let (cluster, mut stderr) = (Cluster::start(1), Vec::new());
-    let result = execute(Cli::parse_from(["client", "put", "a", "1"]), || Some(cluster.endpoints()), &mut writer, &mut stderr);
+    let result = execute(
+        Cli::parse_from(["client", "put", "a", "1"]),
+        || Some(cluster.endpoints()),
+        &mut writer,
+        &mut stderr,
+    );
     assert_eq!((result, stderr), (Ok(()), Vec::new()));
 }
 
@@ -168,7 +175,11 @@ fn a_server_that_does_not_catch_up_stays_a_learner() {
         "{}",
         finished.stderr
     );
-    assert!(finished.stderr.contains("Try again with `raftlab client member promote n4`"), "{}", finished.stderr);
+    assert!(
+        finished.stderr.contains("Try again with `raftlab client member promote n4`"),
+        "{}",
+        finished.stderr
+    );
     // The same command continues where the first one stopped.
     cluster.state().behind = 0;
     assert!(done(&cluster, &add).contains("voter"));

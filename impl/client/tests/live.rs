@@ -1,31 +1,27 @@
-//! Tests of the program `ctl` and the load generator against real servers.
+//! Tests of the client's commands and the load generator against real servers.
 
-use std::process::Command;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use raftlab_node::chaos::ChaosRequest;
 use raftlab_node::kv::Store;
+use raftlab_node::wire::Key;
 use serde_json::Value;
 
+use crate::commands::{self, Finished};
 use crate::support::{Cluster, free_tcp, free_udp, wait_for};
-use raftlab_client::client::{Client, Options};
+use raftlab_client::client::{Client, Options, Server};
 use raftlab_client::load::{Limits, start};
 use raftlab_node::load::{Mix, Plan};
 use raftlab_node::operation::{Action, Operation};
 
-fn ctl(cluster: &Cluster, arguments: &[&str]) -> (Option<i32>, String, String) {
+fn run(cluster: &Cluster, arguments: &[&str]) -> Finished {
     let endpoints: Vec<_> = cluster.http.iter().take(3).map(ToString::to_string).collect();
-    let output = Command::new(env!("CARGO_BIN_EXE_ctl"))
-        .args(arguments)
-        .args(["--timeout", "20s", "--endpoints", &endpoints.join(",")])
-        .output()
-        .unwrap();
-    let text = |bytes| String::from_utf8(bytes).unwrap();
-    (output.status.code(), text(output.stdout), text(output.stderr))
+    commands::run("", &[arguments, &["--timeout", "20s", "--endpoints", &endpoints.join(",")]].concat())
 }
 
 fn done(cluster: &Cluster, arguments: &[&str]) -> String {
-    let (exit, stdout, stderr) = ctl(cluster, arguments);
+    let Finished { exit, stdout, stderr } = run(cluster, arguments);
     assert_eq!(exit, Some(0), "{arguments:?}: {stdout}{stderr}");
     stdout
 }
@@ -40,7 +36,7 @@ fn all_commands_work_while_a_leader_is_killed() {
     assert_eq!(done(&cluster, &["get", "a"]), "2\n");
     cluster.start_one(leader);
     wait_for("all are healthy", || {
-        (ctl(&cluster, &["endpoint", "health", "--cluster"]).0 == Some(0)).then_some(())
+        (run(&cluster, &["endpoint", "health", "--cluster"]).exit == Some(0)).then_some(())
     });
 
     let (peer, http) = (free_udp(), free_tcp());
@@ -65,14 +61,15 @@ fn all_commands_work_while_a_leader_is_killed() {
     }
 }
 
-#[test]
-fn faults_are_injected_with_the_key_of_the_cluster() {
-    let cluster = Cluster::start("ctl-fault", &["--chaos"]);
+#[tokio::test]
+async fn faults_are_injected_with_the_key_of_the_cluster() {
+    let cluster = Cluster::start("client-fault", &["--chaos"]);
     cluster.wait_for_leader();
-    let key_file = cluster.key_file();
-    let inject = |fault| done(&cluster, &["fault", fault, "--cluster-key-file", key_file.to_str().unwrap()]);
-    assert!(inject(r#"{"fault":"link","cut":true}"#).contains("link to n2: cut"));
-    assert!(inject(r#"{"fault":"heal"}"#).contains("no fault is active"));
+    let token = Key::read(&cluster.key_file()).unwrap().fault_token();
+    let mut server = Server::new(cluster.http[0], Duration::from_secs(20));
+    let cut = serde_json::from_str(r#"{"fault":"link","cut":true}"#).unwrap();
+    assert_eq!(server.set_chaos(&cut, &token).await.unwrap().active.len(), 4, "two peers, two directions");
+    assert!(server.set_chaos(&ChaosRequest::Heal, &token).await.unwrap().active.is_empty());
 }
 
 #[test]

@@ -10,8 +10,8 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread;
 
 use raftlab_node::api::{
-    Code, ErrorDocument, KvRequest, Member, MemberRequest, Members, PeerStatus, SessionRequest,
-    Standing, StatusDocument,
+    Code, ErrorDocument, KvRequest, Member, MemberRequest, Members, PeerStatus, SessionRequest, Standing,
+    StatusDocument,
 };
 use raftlab_node::event::{Event, EventKind};
 use raftlab_node::role::Role;

@@ -144,7 +144,7 @@ pub struct DiskFault {
 }
 
 /// Kind of fault.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, strum::Display, VariantArray)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, strum::IntoStaticStr, VariantArray)]
 #[strum(serialize_all = "snake_case")]
 pub enum Fault {
     /// A datagram was lost on a link that is cut.
@@ -165,6 +165,13 @@ pub enum Fault {
     ClockRate,
     /// The clock jumped.
     ClockJump,
+}
+
+impl Fault {
+    /// Returns the name in metrics and reports.
+    pub fn name(self) -> &'static str {
+        self.into()
+    }
 }
 
 /// Number of injections of one kind of fault.
@@ -193,7 +200,7 @@ impl FaultCounters {
 
     /// Returns all counters, by name.
     pub fn counts(&self) -> Vec<FaultCount> {
-        let count = |fault: &Fault| FaultCount { fault: fault.to_string(), fired: self.count(*fault) };
+        let count = |fault: &Fault| FaultCount { fault: fault.name().into(), fired: self.count(*fault) };
         Fault::VARIANTS.iter().map(count).collect()
     }
 }
@@ -251,7 +258,9 @@ impl Links {
 
     /// Decides what happens to one datagram to or from `peer`, and counts the injected faults.
     pub fn delivery(&self, peer: NodeId, goes_out: bool, fired: &FaultCounters) -> Delivery {
-        let Some(link) = self.faults.read().get(&(peer, goes_out)).copied() else { return Delivery::Immediate };
+        let Some(link) = self.faults.read().get(&(peer, goes_out)).copied() else {
+            return Delivery::Immediate;
+        };
         if link.cut {
             fired.increment(Fault::LinkCut);
             return Delivery::Lost;
@@ -291,8 +300,7 @@ impl Links {
 
     /// Returns a random number from 0 up to, but not including, 1.
     fn random_fraction(&self) -> f64 {
-        f64::from(self.rng.lock().next_u32())
-            / (f64::from(u32::MAX) + 1.0)
+        f64::from(self.rng.lock().next_u32()) / (f64::from(u32::MAX) + 1.0)
     }
 
     fn happens(&self, probability: f64) -> bool {

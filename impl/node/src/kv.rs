@@ -192,12 +192,13 @@ impl Store {
                     return Outcome::Done { response: operation.execute(at, shard), is_repeated: false };
                 };
                 let sessions = Arc::make_mut(&mut self.sessions);
-                let (response, is_repeated) = match sessions.apply(at, request, || operation.execute(at, shard)) {
-                    Done::Executed(response) => (response, false),
-                    Done::Repeated(response) => (response, true),
-                    Done::Discarded => return Outcome::Discarded,
-                    Done::Expired => return Outcome::Expired,
-                };
+                let (response, is_repeated) =
+                    match sessions.apply(at, request, || operation.execute(at, shard)) {
+                        Done::Executed(response) => (response, false),
+                        Done::Repeated(response) => (response, true),
+                        Done::Discarded => return Outcome::Discarded,
+                        Done::Expired => return Outcome::Expired,
+                    };
                 Outcome::Done { response: response.clone(), is_repeated }
             }
         }

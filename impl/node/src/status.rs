@@ -85,9 +85,11 @@ impl Status {
 
     /// Returns whether `node` has [changes](Status::changes) since this status. That is much cheaper than a new status.
     pub fn is_outdated(&self, node: &Node) -> bool {
-        let (raft, Counters { snapshots_installed, truncated, .. }) = (node.replica().raft(), node.counters());
+        let (raft, Counters { snapshots_installed, truncated, .. }) =
+            (node.replica().raft(), node.counters());
         (self.term, self.role, self.leader) != (raft.term(), Role::of(raft), raft.leader())
-            || (self.counters.snapshots_installed, self.counters.truncated) != (snapshots_installed, truncated)
+            || (self.counters.snapshots_installed, self.counters.truncated)
+                != (snapshots_installed, truncated)
             || self.membership != *raft.membership()
     }
 

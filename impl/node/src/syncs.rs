@@ -19,10 +19,18 @@ pub const SYNC_BUCKETS_US: [u64; 17] = [
 /// Histogram and recent durations of disk syncs.
 #[derive(Debug, Default)]
 pub struct SyncDurations {
-    /// Number of syncs in each bucket of [`SYNC_BUCKETS_US`]. One more bucket at the end is for all longer syncs.
-    pub(crate) buckets: [AtomicU64; SYNC_BUCKETS_US.len() + 1],
-    pub(crate) sum_us: AtomicU64,
+    buckets: [AtomicU64; SYNC_BUCKETS_US.len() + 1],
+    sum_us: AtomicU64,
     recent: Mutex<VecDeque<u64>>,
+}
+
+/// Counters of the histogram.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct SyncCounts {
+    /// Number of syncs in each bucket of [`SYNC_BUCKETS_US`]. One more bucket at the end is for all longer syncs.
+    pub buckets: Vec<u64>,
+    /// Total duration of all syncs, in microseconds.
+    pub sum_us: u64,
 }
 
 impl SyncDurations {
@@ -37,6 +45,14 @@ impl SyncDurations {
             recent.pop_front();
         }
         recent.push_back(micros);
+    }
+
+    /// Returns the histogram since the start.
+    pub fn counts(&self) -> SyncCounts {
+        SyncCounts {
+            buckets: self.buckets.iter().map(|bucket| bucket.load(Ordering::Relaxed)).collect(),
+            sum_us: self.sum_us.load(Ordering::Relaxed),
+        }
     }
 
     /// Returns the median and the 99th percentile of recent syncs in microseconds, or 0 before the first one.

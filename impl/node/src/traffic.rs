@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
-use strum::VariantArray;
 use raftlab_core::{Body, NodeId};
+use strum::VariantArray;
 
 use crate::amnesia::Claims;
 use crate::wire::{Arrival, Arrivals, Dropped, Header, Received, RoundTrip};
@@ -170,6 +170,11 @@ impl Traffic {
     /// Counts a datagram dropped because too many were waiting for the core.
     pub fn overflowed(&self) {
         self.overflowed.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Returns the number of messages sent, by kind.
+    pub fn sent_by_kind(&self) -> impl Iterator<Item = (&'static str, u64)> + '_ {
+        Kind::ALL.iter().map(|kind| (kind.name(), self.sent[*kind as usize].load(Ordering::Relaxed)))
     }
 
     /// Returns the state of each peer.

@@ -126,7 +126,7 @@ pub struct Received {
     pub message: Option<Message>,
 }
 
-        /// Reason why a datagram was dropped.
+/// Reason why a datagram was dropped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, strum::Display, strum::VariantArray)]
 #[strum(serialize_all = "snake_case")]
 pub enum Dropped {

@@ -1,10 +1,7 @@
-//! The queue of future events. It is private, so its source is compiled into this program again.
-
-#[path = "../src/queue.rs"]
-mod source;
+//! The queue of future events.
 
 use raftlab_core::Time;
-use source::Queue;
+use raftlab_node::queue::Queue;
 
 #[test]
 fn events_are_ordered_by_time_and_then_by_insertion() {

@@ -6,7 +6,6 @@ use std::sync::Arc;
 
 use proptest::collection::vec;
 use proptest::prelude::*;
-use strum::VariantArray;
 use raftlab_core::{
     AppendResult, Body, Change, Command, Config, Durable, Entry, Index, Input, LogId, Membership, Message,
     NodeId, Payload, Raft, Round, Span, Term, Time, Timer, Voters,
@@ -16,6 +15,7 @@ use raftlab_node::wire::{
     Arrival, Arrivals, Codec, DATAGRAM_BYTES_MAX, Dropped, Header, InFlight, Key, Limits, Received,
     RoundTrip, SERVERS_MAX, Stamps, WINDOW, coalesce,
 };
+use strum::VariantArray;
 
 const CLUSTER: u128 = 0xfeed;
 const N1: NodeId = NodeId(1);

@@ -44,7 +44,8 @@ const TIMEOUT_MAX: Duration = Duration::from_micros(WAIT_MAX.0);
 // Error messages for the replies of the core.
 const WAS_REMOVED: &str = "was removed from this cluster, and a name is never used twice: choose a new one";
 const REPLACED: &str = "another leader overwrote the entry, so it never takes effect: send the request again";
-const BUSY: &str = "the leader has too many uncommitted entries: check that it reaches a majority, or try again later";
+const BUSY: &str =
+    "the leader has too many uncommitted entries: check that it reaches a majority, or try again later";
 const UNKNOWN: &str = "the outcome is unknown: the change may have taken effect, or may still do so";
 const TIMED_OUT: &str = "timeout: check that there is a leader, and that it reaches a majority";
 
@@ -80,7 +81,8 @@ pub async fn serve(
 
 fn router(app: App) -> Router {
     let kv = async |app, body| kv::kv(app, body).await.map_err(|error| error.or_redirect("/v1/kv"));
-    let change = async |app, body| members::change(app, body).await.map_err(|error| error.or_redirect("/v1/members"));
+    let change =
+        async |app, body| members::change(app, body).await.map_err(|error| error.or_redirect("/v1/members"));
     Router::new()
         .route("/v1/kv", post(kv))
         .route("/v1/members", get(members::list).post(change))
@@ -166,25 +168,29 @@ impl App {
         let timeout = timeout_ms.map_or(TIMEOUT, Duration::from_millis);
         if timeout > TIMEOUT_MAX {
             let (max, asked) = (TIMEOUT_MAX.as_millis(), timeout.as_millis());
-            let message = format!("timeout_ms is too large: it may be at most {max}, but the request has {asked}");
+            let message =
+                format!("timeout_ms is too large: it may be at most {max}, but the request has {asked}");
             return Err(error_response(Code::Malformed, message));
         }
         let (sender, receiver) = oneshot::channel();
         let respond = move |reply| drop(sender.send(reply));
         self.handle.ask(ask, respond).map_err(rejected)?;
-        let (code, message) = match tokio::time::timeout(timeout, receiver).await.unwrap_or(Ok(Reply::Unknown)) {
-            Ok(Reply::NotLeader(leader)) => return Err(self.not_leader(leader)),
-            Ok(Reply::Transferring(to)) if !is_transfer => return Err(self.not_leader(Some(to))),
-            Ok(Reply::Refused(reason)) => (Code::Refused, reason.to_string()),
-            Ok(Reply::NoPeer(to)) => (Code::Refused, format!("{to} cannot become leader: name another voter")),
-            Ok(Reply::WasRemoved(server)) => (Code::Refused, format!("{server} {WAS_REMOVED}")),
-            Ok(Reply::Replaced) => (Code::Replaced, REPLACED.into()),
-            Ok(Reply::Busy) => (Code::Busy, BUSY.into()),
-            Ok(Reply::Unknown) | Err(_) if changes => (Code::Unknown, UNKNOWN.into()),
-            Ok(Reply::Unknown) => (Code::TimedOut, TIMED_OUT.into()),
-            Err(_) => (Code::Stopping, "the server is stopping".into()),
-            Ok(reply) => return Ok(reply),
-        };
+        let (code, message) =
+            match tokio::time::timeout(timeout, receiver).await.unwrap_or(Ok(Reply::Unknown)) {
+                Ok(Reply::NotLeader(leader)) => return Err(self.not_leader(leader)),
+                Ok(Reply::Transferring(to)) if !is_transfer => return Err(self.not_leader(Some(to))),
+                Ok(Reply::Refused(reason)) => (Code::Refused, reason.to_string()),
+                Ok(Reply::NoPeer(to)) => {
+                    (Code::Refused, format!("{to} cannot become leader: name another voter"))
+                }
+                Ok(Reply::WasRemoved(server)) => (Code::Refused, format!("{server} {WAS_REMOVED}")),
+                Ok(Reply::Replaced) => (Code::Replaced, REPLACED.into()),
+                Ok(Reply::Busy) => (Code::Busy, BUSY.into()),
+                Ok(Reply::Unknown) | Err(_) if changes => (Code::Unknown, UNKNOWN.into()),
+                Ok(Reply::Unknown) => (Code::TimedOut, TIMED_OUT.into()),
+                Err(_) => (Code::Stopping, "the server is stopping".into()),
+                Ok(reply) => return Ok(reply),
+            };
         Err(error_response(code, message))
     }
 

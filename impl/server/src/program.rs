@@ -76,8 +76,8 @@ fn run(flags: &Flags) -> Result<(), Failure> {
         let action = action.to_string();
         move |error: io::Error| Failure::io(format!("{action}: {error}"))
     };
-    let listener =
-        TcpListener::bind(http_address).map_err(io(&format!("cannot listen for clients on {http_address}")))?;
+    let listener = TcpListener::bind(http_address)
+        .map_err(io(&format!("cannot listen for clients on {http_address}")))?;
     let options = flags.options()?;
     let (cluster, server, address) = (options.cluster, options.config.id(), options.address);
     let server_cell =

@@ -39,6 +39,8 @@ pub mod exit {
     pub const INTERNAL: u8 = 70;
     /// File or network error.
     pub const IO: u8 = 74;
+    /// Temporary failure, or a request with an unknown outcome.
+    pub const TRY_AGAIN: u8 = 75;
 }
 
 /// An error that ends the program.

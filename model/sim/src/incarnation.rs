@@ -354,7 +354,8 @@ impl Incarnation {
                 self.host.tear(kept);
             }
         }
-        let disk = if let Some(operations) = killed_after { self.host.kill(operations) } else { self.host.stop() };
+        let disk =
+            if let Some(operations) = killed_after { self.host.kill(operations) } else { self.host.stop() };
         let asked = self.inbox.into_iter().filter_map(|input| match input {
             Input::Request(client, attempt, _) => Some((client, attempt)),
             Input::Event(_) | Input::Deferred(..) | Input::Amnesia(_) => None,

@@ -395,7 +395,10 @@ impl World {
             self.note(id, EventKind::Snapshot { through: through.0 });
         }
         for (took, input) in deferred {
-            self.queue.push(self.now.after(took), Scheduled::Input { server: id, incarnation, input: input.into() });
+            self.queue.push(
+                self.now.after(took),
+                Scheduled::Input { server: id, incarnation, input: input.into() },
+            );
         }
         if let Some(took) = disk {
             self.queue.push(self.now.after(took), Scheduled::DiskFinished { server: id, incarnation });

@@ -1,6 +1,5 @@
 //! The commands that start a cluster of processes, and those that control one that is running.
 
-use std::ffi::OsString;
 use std::fmt::Write as _;
 
 use raftlab_cli::console::{Console, fit};
@@ -173,18 +172,6 @@ fn status_text(RunStatus { dir, servers, done, declared }: &RunStatus) -> String
         let _ = writeln!(text, "  injected: {fault}: took effect {fired} times");
     }
     text + &format!("clients: {done} successful operations\n")
-}
-
-/// Returns the arguments of `raftlab client`, with the addresses of the running cluster unless others are given.
-pub fn with_endpoints(mut arguments: Vec<OsString>) -> Vec<OsString> {
-    let is_given = |argument: &OsString| argument.to_string_lossy().starts_with("--endpoints");
-    if std::env::var_os("RAFTLAB_ENDPOINTS").is_none()
-        && !arguments.iter().any(is_given)
-        && let Some(endpoints) = endpoints()
-    {
-        arguments.insert(1, format!("--endpoints={endpoints}").into());
-    }
-    arguments
 }
 
 /// Returns the running cluster's addresses for clients, separated by commas.

@@ -162,7 +162,8 @@ impl Connection {
         let (server, began) = (self.server, Instant::now());
         let unreachable = |error: String| Reason::Unreachable { server, error };
         let open = timeout_at(deadline, self.idle_or_new()).await;
-        let open = open.map_err(|_| unreachable(format!("no connection within {} ms", began.elapsed().as_millis())))?;
+        let open = open
+            .map_err(|_| unreachable(format!("no connection within {} ms", began.elapsed().as_millis())))?;
         let mut open = open.map_err(|error| unreachable(error.to_string()))?;
         let sent = open.sender.try_send_request(self.hyper_request(request));
         let response = timeout_at(deadline, drive(&mut open.driver, sent)).await;

@@ -65,44 +65,44 @@ pub enum WriteOut {
 pub enum Command {
     /// Put a value into the store
     Put {
-    /// Key to write
-    key: String,
-    /// Value to write
-    #[arg(allow_hyphen_values = true)]
-    value: String,
-},
+        /// Key to write
+        key: String,
+        /// Value to write
+        #[arg(allow_hyphen_values = true)]
+        value: String,
+    },
     /// Get a value; prints nothing on stdout if the key does not exist
     Get {
-    /// Key to read
-    key: String,
-    /// `linearizable`: always the latest value; `lease`: the same, but relies on bounded clock drift; `stale`:
-/// possibly an old value, from whichever server responds
-    #[arg(long, default_value = "linearizable", value_name = "HOW")]
-    consistency: Consistency,
-},
+        /// Key to read
+        key: String,
+        /// `linearizable`: always the latest value; `lease`: the same, but relies on bounded clock drift; `stale`:
+        /// possibly an old value, from whichever server responds
+        #[arg(long, default_value = "linearizable", value_name = "HOW")]
+        consistency: Consistency,
+    },
     /// Compare and swap: write or delete a key if it has the expected value
     #[command(group = ArgGroup::new("before").required(true), group = ArgGroup::new("after").required(true))]
     Cas {
-    /// Key to compare and write
-    key: String,
-    /// New value
-    #[arg(group = "after", allow_hyphen_values = true)]
-    value: Option<String>,
-    /// Expected value: write only if the key has this value
-    #[arg(long, group = "before", value_name = "VALUE", allow_hyphen_values = true)]
-    expected: Option<String>,
-    /// Write only if the key does not exist
-    #[arg(long, group = "before")]
-    absent: bool,
-    /// Delete the key instead of writing a new value
-    #[arg(long, group = "after")]
-    delete: bool,
-},
+        /// Key to compare and write
+        key: String,
+        /// New value
+        #[arg(group = "after", allow_hyphen_values = true)]
+        value: Option<String>,
+        /// Expected value: write only if the key has this value
+        #[arg(long, group = "before", value_name = "VALUE", allow_hyphen_values = true)]
+        expected: Option<String>,
+        /// Write only if the key does not exist
+        #[arg(long, group = "before")]
+        absent: bool,
+        /// Delete the key instead of writing a new value
+        #[arg(long, group = "after")]
+        delete: bool,
+    },
     /// Delete a key
     Del {
-    /// Key to delete
-    key: String,
-},
+        /// Key to delete
+        key: String,
+    },
     /// Check individual servers
     #[command(subcommand)]
     Endpoint(EndpointCommand),
@@ -123,11 +123,10 @@ pub enum Command {
     Wal(WalCommand),
     /// Print the events of servers as they happen
     Watch {
-    /// Exit after this number of events
-    #[arg(long, value_name = "N")]
-    count: Option<u64>,
-},
-
+        /// Exit after this number of events
+        #[arg(long, value_name = "N")]
+        count: Option<u64>,
+    },
 }
 
 /// Command of `endpoint`.
@@ -148,22 +147,22 @@ pub enum MemberCommand {
     Add(AddArgs),
     /// Promote a learner to a voter
     Promote {
-    /// Name of the server, such as n4
-    #[arg(value_parser = name)]
-    server: String,
-},
+        /// Name of the server, such as n4
+        #[arg(value_parser = name)]
+        server: String,
+    },
     /// Demote a voter to a learner
     Demote {
-    /// Name of the server, such as n4
-    #[arg(value_parser = name)]
-    server: String,
-},
+        /// Name of the server, such as n4
+        #[arg(value_parser = name)]
+        server: String,
+    },
     /// Remove a server from the cluster
     Remove {
-    /// Name of the server, such as n4
-    #[arg(value_parser = name)]
-    server: String,
-},
+        /// Name of the server, such as n4
+        #[arg(value_parser = name)]
+        server: String,
+    },
 }
 
 /// Arguments of `member add`.

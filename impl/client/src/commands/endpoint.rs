@@ -38,11 +38,17 @@ impl Context<'_> {
     /// Prints whether each server can serve clients.
     pub async fn health(&mut self) -> Result<(), Failure> {
         let responses = self.query_all(async |mut server| server.ready().await).await?;
-        self.print_responses(&responses, "endpoint, health, took, error", |Response { took, result, .. }| {
-            let (health, took_ms) = (if result.is_ok() { "healthy" } else { "unhealthy" }, took.as_secs_f64() * 1e3);
-            let cells = vec![health.into(), latency(took_ms * 1e3), result.clone().err().unwrap_or_default()];
-            (json!({ "healthy": result.is_ok(), "took_ms": took_ms }), cells)
-        })
+        self.print_responses(
+            &responses,
+            "endpoint, health, took, error",
+            |Response { took, result, .. }| {
+                let (health, took_ms) =
+                    (if result.is_ok() { "healthy" } else { "unhealthy" }, took.as_secs_f64() * 1e3);
+                let cells =
+                    vec![health.into(), latency(took_ms * 1e3), result.clone().err().unwrap_or_default()];
+                (json!({ "healthy": result.is_ok(), "took_ms": took_ms }), cells)
+            },
+        )
     }
 
     /// Sends a request to all selected servers at once, and returns the responses in the order of the servers.
@@ -92,9 +98,12 @@ impl Context<'_> {
             return Ok(self.endpoints.iter().copied().map(Ok).collect());
         }
         let members = self.members().await?.members;
-        let name = async |address: &SocketAddr| Some((self.server(*address).status().await.ok()?.server, *address));
-        let known: BTreeMap<_, _> = join_all(self.endpoints.iter().map(name)).await.into_iter().flatten().collect();
-        let address = |member: Member| member.http.or(known.get(&member.server).copied()).ok_or(member.server);
+        let name =
+            async |address: &SocketAddr| Some((self.server(*address).status().await.ok()?.server, *address));
+        let known: BTreeMap<_, _> =
+            join_all(self.endpoints.iter().map(name)).await.into_iter().flatten().collect();
+        let address =
+            |member: Member| member.http.or(known.get(&member.server).copied()).ok_or(member.server);
         Ok(members.into_iter().map(address).collect())
     }
 

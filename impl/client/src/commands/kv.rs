@@ -31,7 +31,12 @@ impl Context<'_> {
     }
 
     /// Writes or deletes a key if it has the expected value.
-    pub async fn cas(&mut self, key: &str, expected: Option<String>, new: Option<String>) -> Result<(), Failure> {
+    pub async fn cas(
+        &mut self,
+        key: &str,
+        expected: Option<String>,
+        new: Option<String>,
+    ) -> Result<(), Failure> {
         let result = self.client()?.cas(key, expected.as_deref(), new.as_deref()).await?;
         let text = match &result.value {
             _ if result.swapped => "swapped".to_string(),

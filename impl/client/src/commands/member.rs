@@ -25,7 +25,8 @@ impl Context<'_> {
             MemberCommand::Demote { server } => client.change(&MemberRequest::Demote { server }).await?,
             MemberCommand::Remove { server } => client.change(&MemberRequest::Remove { server }).await?,
         };
-        let address = |address: &Option<SocketAddr>| address.map_or("unknown".into(), |known| known.to_string());
+        let address =
+            |address: &Option<SocketAddr>| address.map_or("unknown".into(), |known| known.to_string());
         let row = |Member { server, standing, peer, http }: &Member| {
             vec![server.clone(), standing.to_string(), address(peer), address(http)]
         };
@@ -38,22 +39,25 @@ impl Context<'_> {
     /// Adds a server as a learner, and promotes it when it has caught up.
     async fn add(&mut self, client: &mut Client, args: &AddArgs) -> Result<Members, Failure> {
         let AddArgs { ref server, peer, http, learner, wait } = *args;
-        let members = match client.change(&MemberRequest::AddLearner { server: server.clone(), peer, http }).await {
-            Ok(members) => members,
-            // The request had no effect, and no promotion follows.
-            Err(failure @ client::Failure::NotDone(_)) if learner => return Err(failure.into()),
-            // The server may be a learner despite the error: this request may have taken effect, or an earlier
-            // `member add` ended before the promotion. Then continue with the promotion.
-            Err(failure) => {
-                let is_added = |member: &Member| {
-                    (&member.server, member.standing, member.peer) == (server, Standing::Learner, Some(peer))
-                };
-                let members = self.server(client.server()).members().await.ok();
-                let members = members.filter(|members| members.members.iter().any(is_added)).ok_or(failure)?;
-                self.note(&format!("{server} is already a learner"));
-                members
-            }
-        };
+        let members =
+            match client.change(&MemberRequest::AddLearner { server: server.clone(), peer, http }).await {
+                Ok(members) => members,
+                // The request had no effect, and no promotion follows.
+                Err(failure @ client::Failure::NotDone(_)) if learner => return Err(failure.into()),
+                // The server may be a learner despite the error: this request may have taken effect, or an earlier
+                // `member add` ended before the promotion. Then continue with the promotion.
+                Err(failure) => {
+                    let is_added = |member: &Member| {
+                        (&member.server, member.standing, member.peer)
+                            == (server, Standing::Learner, Some(peer))
+                    };
+                    let members = self.server(client.server()).members().await.ok();
+                    let members =
+                        members.filter(|members| members.members.iter().any(is_added)).ok_or(failure)?;
+                    self.note(&format!("{server} is already a learner"));
+                    members
+                }
+            };
         if learner {
             return Ok(members);
         }
@@ -88,12 +92,14 @@ impl Context<'_> {
         let members = client.change(&MemberRequest::MoveLeader { to: to.clone() }).await?.members;
         // The new leader is the first to know that it leads.
         let new_leader = members.iter().find(|member| member.server == to).and_then(|member| member.http);
-        let (mut server, deadline) = (self.server(new_leader.unwrap_or(client.server())), Instant::now() + timeout);
+        let (mut server, deadline) =
+            (self.server(new_leader.unwrap_or(client.server())), Instant::now() + timeout);
         loop {
             match server.status().await {
                 Ok(status) if status.leader.as_ref() == Some(&to) => {
                     let term = status.term;
-                    return self.print(json!({ "leader": to, "term": term }), &format!("{to} leads in term {term}"));
+                    return self
+                        .print(json!({ "leader": to, "term": term }), &format!("{to} leads in term {term}"));
                 }
                 _ if Instant::now() < deadline => tokio::time::sleep(POLL_INTERVAL.min(timeout)).await,
                 Ok(_) => break,

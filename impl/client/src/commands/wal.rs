@@ -19,7 +19,10 @@ impl Context<'_> {
         if let Err(OpenError::Damaged { file, offset, record, what }) = &inspected
             && self.is_json()
         {
-            self.print(json!({ "good": false, "file": file, "offset": offset, "record": record, "what": what }), "")?;
+            self.print(
+                json!({ "good": false, "file": file, "offset": offset, "record": record, "what": what }),
+                "",
+            )?;
         }
         let Inspected { identity, durable, recovery } = inspected?.ok_or_else(|| no_log(dir))?;
         let Identity { server, cluster } = identity;

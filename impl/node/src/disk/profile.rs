@@ -8,15 +8,15 @@ use std::hash::{BuildHasher, RandomState};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
 
-use super::directory::PROFILE;
 use super::File;
+use super::directory::PROFILE;
 use crate::chaos::{DiskFault, Fault, FaultCounters};
 
 /// Interval at which a blocked sync checks whether the process is stopping.
@@ -69,7 +69,13 @@ impl SharedDiskFault {
     ) -> io::Result<SharedDiskFault> {
         let path = is_enabled.then(|| directory.join(PROFILE));
         let fault = path.as_deref().map(load).transpose()?.unwrap_or_default();
-        Ok(SharedDiskFault { path, fault: Mutex::new(fault), fired, is_stopping, ..SharedDiskFault::default() })
+        Ok(SharedDiskFault {
+            path,
+            fault: Mutex::new(fault),
+            fired,
+            is_stopping,
+            ..SharedDiskFault::default()
+        })
     }
 
     /// Disables all syncs. This is fast, but a crash of the machine loses acknowledged data.

@@ -200,10 +200,13 @@ impl fmt::Debug for Bytes {
 
 impl fmt::Display for Command {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let shown = |bytes: &Option<Bytes>| bytes.as_ref().map_or("nothing".into(), |bytes| format!("{bytes:?}"));
+        let shown =
+            |bytes: &Option<Bytes>| bytes.as_ref().map_or("nothing".into(), |bytes| format!("{bytes:?}"));
         match self {
             Command::Open => f.write_str("open"),
-            Command::Prepare(MemberChange::Add(server, at)) => write!(f, "prepare to add {server} at {}", at.peer),
+            Command::Prepare(MemberChange::Add(server, at)) => {
+                write!(f, "prepare to add {server} at {}", at.peer)
+            }
             Command::Prepare(MemberChange::Remove(server)) => write!(f, "prepare to remove {server}"),
             Command::Note { server, address } => write!(f, "note {server} at {}", address.peer),
             Command::Execute { request, operation } => {

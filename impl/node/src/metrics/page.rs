@@ -14,9 +14,8 @@ use raftlab_units::format::float;
 use strum::VariantArray;
 
 use super::Metrics;
-use crate::chaos::Fault;
 use crate::role::Role;
-use crate::syncs::SYNC_BUCKETS_US;
+use crate::syncs::{SYNC_BUCKETS_US, SyncCounts};
 use crate::traffic::{Kind, Peer};
 use crate::wire::Dropped;
 
@@ -61,9 +60,11 @@ impl Collector for Metrics {
     fn encode(&self, encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let mut page = Page(encoder);
         [leadership, log, timing, disk, network, peers].iter().try_for_each(|part| part(&mut page, self))?;
-        let fired = Fault::VARIANTS.iter().map(|fault| ([fault.to_string()], counter(self.fired.count(*fault))));
+        let fired = self.fired.counts().into_iter().map(|count| ([count.fault], counter(count.fired)));
         page.family(("faults_fired", ["fault"]), "Injected faults, by kind", fired)?;
-        let Some((cpu_seconds, resident_bytes)) = self.pid.and_then(|_| resource_usage()) else { return Ok(()) };
+        let Some((cpu_seconds, resident_bytes)) = self.pid.and_then(|_| resource_usage()) else {
+            return Ok(());
+        };
         page.add("process_cpu_seconds", "CPU time used by this process", ConstGauge::new(cpu_seconds))?;
         page.add("process_resident_memory_bytes", "Resident memory of this process", gauge(resident_bytes))
     }
@@ -79,7 +80,8 @@ fn leadership(page: &mut Page<'_>, metrics: &Metrics) -> fmt::Result {
     let roles = Role::VARIANTS.iter().map(|role| ([role.to_string()], real(status.role == *role)));
     page.family(("role", ["role"]), "1 for the current role of the server, 0 for the others", roles)?;
     let age = is_leader.then(|| quorum_age_us(metrics)).flatten().map_or(-1.0, seconds);
-    let help = "Time since the leader last had contact with a majority; -1 if it had none, or on other servers";
+    let help =
+        "Time since the leader last had contact with a majority; -1 if it had none, or on other servers";
     page.add("quorum_ack_age_seconds", help, real(age))?;
     let help = "Index of the configuration in force; 0 for the initial one";
     page.add("config_index", help, gauge(status.membership_at.0))?;
@@ -92,7 +94,8 @@ fn leadership(page: &mut Page<'_>, metrics: &Metrics) -> fmt::Result {
 /// Returns the age of the leader's latest contact with a majority, in microseconds. The leader itself has age 0.
 fn quorum_age_us(Metrics { status, now_us, traffic, .. }: &Metrics) -> Option<u64> {
     let known = traffic.by_peer();
-    let heard_at = |voter| if voter == status.server { Some(*now_us) } else { known.get(&voter)?.round_trip.heard_at() };
+    let heard_at =
+        |voter| if voter == status.server { Some(*now_us) } else { known.get(&voter)?.round_trip.heard_at() };
     Some(now_us.saturating_sub(status.membership.voters().quorum_value(heard_at)?))
 }
 
@@ -126,21 +129,22 @@ fn timing(page: &mut Page<'_>, metrics: &Metrics) -> fmt::Result {
     page.add("check_quorum", "1 if check-quorum is enabled, else 0", gauge(features.check_quorum))?;
     let uptime = metrics.now_us.saturating_sub(metrics.started_us);
     page.add("uptime_seconds", "Time since the server started", time(uptime))?;
-    let help = "Reading of the clock that timers use; it is wrong unless it advances at the speed of real time";
+    let help =
+        "Reading of the clock that timers use; it is wrong unless it advances at the speed of real time";
     page.add("timers_clock_seconds", help, time(metrics.timers_us))
 }
 
 fn disk(page: &mut Page<'_>, Metrics { syncs, .. }: &Metrics) -> fmt::Result {
-    let bounds = SYNC_BUCKETS_US.map(seconds).into_iter().chain([f64::MAX]);
-    let buckets: Vec<(f64, u64)> = bounds.zip(syncs.buckets.iter().map(load)).collect();
-    let total = buckets.iter().map(|(_, count)| count).sum();
+    let SyncCounts { buckets, sum_us } = syncs.counts();
+    let (bounds, total) = (SYNC_BUCKETS_US.map(seconds).into_iter().chain([f64::MAX]), buckets.iter().sum());
+    let buckets: Vec<(f64, u64)> = bounds.zip(buckets).collect();
     let (name, help) = ("wal_fsync_duration_seconds", "Duration of writes to the log, including fsync");
     let mut metric = page.0.encode_descriptor(name, help, None, MetricType::Histogram)?;
-    metric.encode_histogram::<NoLabelSet>(seconds(load(&syncs.sum_us)), total, &buckets, None)
+    metric.encode_histogram::<NoLabelSet>(seconds(sum_us), total, &buckets, None)
 }
 
 fn network(page: &mut Page<'_>, Metrics { traffic, .. }: &Metrics) -> fmt::Result {
-    let count = |count: &AtomicU64| counter(load(count));
+    let count = |count: &AtomicU64| counter(count.load(Ordering::Relaxed));
     let kinds = || Kind::ALL.iter().map(|kind| [kind.name().to_string()]);
     let (sent, received) = (traffic.sent.iter().map(count), traffic.received.iter().map(count));
     page.family(("messages_sent", ["type"]), "Messages sent, by type", kinds().zip(sent))?;
@@ -151,7 +155,8 @@ fn network(page: &mut Page<'_>, Metrics { traffic, .. }: &Metrics) -> fmt::Resul
         (["pre_vote", "granted"], Kind::PreVoteGranted),
         (["pre_vote", "refused"], Kind::PreVoteRefused),
     ];
-    let votes = votes.map(|(labels, kind)| (labels.map(String::from), count(&traffic.received[kind as usize])));
+    let votes =
+        votes.map(|(labels, kind)| (labels.map(String::from), count(&traffic.received[kind as usize])));
     page.family(("votes", ["kind", "result"]), "Votes and pre-votes received, by result", votes)?;
     // `overflow` means that too many datagrams were waiting for the core.
     let reasons = Dropped::VARIANTS.iter().map(|reason| [reason.to_string()]).chain([["overflow".into()]]);
@@ -173,7 +178,11 @@ fn peers(page: &mut Page<'_>, Metrics { status, now_us, traffic, .. }: &Metrics)
     let heard = |peer: &Peer| Some(seconds(now_us.saturating_sub(peer.round_trip.heard_at()?)));
     gauges("peer_heard_age_seconds", "Time since the last datagram from a peer", &heard)?;
     let mut counters = |name, help, value: fn(&Peer) -> u64| {
-        page.family((name, ["to"]), help, known.iter().map(|(server, peer)| (to(server), counter(value(peer)))))
+        page.family(
+            (name, ["to"]),
+            help,
+            known.iter().map(|(server, peer)| (to(server), counter(value(peer)))),
+        )
     };
     counters("peer_datagrams_missing", "Datagrams of a peer that did not arrive", |peer| peer.missing)?;
     counters("peer_datagrams_duplicate", "Duplicate datagrams from a peer", |peer| peer.duplicates)?;
@@ -198,10 +207,6 @@ fn resource_usage() -> Option<(f64, u64)> {
 
 fn seconds(micros: u64) -> f64 {
     std::time::Duration::from_micros(micros).as_secs_f64()
-}
-
-fn load(count: &AtomicU64) -> u64 {
-    count.load(Ordering::Relaxed)
 }
 
 fn counter(value: u64) -> ConstCounter {

@@ -3,7 +3,9 @@
 
 use std::fmt::Debug;
 
-use raftlab_node::api::{ErrorDocument, KvRequest, MemberRequest, Members, StatusDocument, Swapped, Value, Written};
+use raftlab_node::api::{
+    ErrorDocument, KvRequest, MemberRequest, Members, StatusDocument, Swapped, Value, Written,
+};
 use raftlab_node::chaos::ChaosRequest;
 use raftlab_node::peers::Peers;
 use serde::Serialize;
@@ -49,7 +51,8 @@ pub fn run(input: &[u8], reached: &mut Reached) {
     }
     let read = [
         is_valid::<KvRequest>(&text).then_some("requests to the store"),
-        (is_valid::<Swapped>(&text) | is_valid::<Written>(&text) | is_valid::<Value>(&text)).then_some("responses of the store"),
+        (is_valid::<Swapped>(&text) | is_valid::<Written>(&text) | is_valid::<Value>(&text))
+            .then_some("responses of the store"),
         is_valid::<MemberRequest>(&text).then_some("membership requests"),
         is_valid::<ChaosRequest>(&text).then_some("fault requests"),
         is_valid::<ErrorDocument>(&text).then_some("errors"),

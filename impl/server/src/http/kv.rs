@@ -21,7 +21,8 @@ pub async fn kv(State(app): State<App>, body: Bytes) -> Result<HttpResponse, Err
     // The body may be large, and the request may wait for a long time.
     drop(body);
     let status = app.handle.status();
-    let span = debug_span!("request", op = <&str>::from(&request), term = status.term.0, index = status.commit.0);
+    let span =
+        debug_span!("request", op = <&str>::from(&request), term = status.term.0, index = status.commit.0);
     answer(&app, request).instrument(span).await
 }
 
@@ -59,7 +60,9 @@ fn outcome_response(outcome: Outcome, is_swap: bool) -> Result<HttpResponse, Err
             Response::Done { revision: Index(revision), .. } if is_swap => {
                 ok(&Swapped { swapped: true, revision, value: None, repeated })
             }
-            Response::Done { revision: Index(revision), existed } => ok(&Written { revision, existed, repeated }),
+            Response::Done { revision: Index(revision), existed } => {
+                ok(&Written { revision, existed, repeated })
+            }
             Response::Mismatch { value } => {
                 ok(&Swapped { swapped: false, revision: 0, value: value.as_ref().map(text), repeated })
             }

@@ -46,9 +46,10 @@ async fn apply(app: &App, request: MemberRequest) -> Result<Index, ErrorResponse
     match app.ask(request, None).await? {
         Reply::Done(id, _) => Ok(id.index),
         Reply::Transferring(to) if successor == Some(to) => Ok(Index(0)),
-        Reply::Transferring(to) => {
-            Err(error_response(Code::Refused, format!("leadership is already moving to {to}: try again afterwards")))
-        }
+        Reply::Transferring(to) => Err(error_response(
+            Code::Refused,
+            format!("leadership is already moving to {to}: try again afterwards"),
+        )),
         other => Err(error_response(Code::Unknown, format!("unexpected reply to a change: {other:?}"))),
     }
 }

@@ -30,7 +30,7 @@ pub fn write_batches(mut wal: Log, batches: &Receiver<Batch>, done: &Inputs, sha
                         has_more_to_prepare = more;
                         continue;
                     }
-                    Err(failed) => return drop(done.send(Input::Written(Err(failed)))),
+                    Err(failed) => return done.send(Input::Written(Err(failed))).unwrap_or(()),
                 }
             }
         };

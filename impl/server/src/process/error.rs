@@ -85,7 +85,9 @@ impl From<StartError> for Failure {
         let failure = match error {
             StartError::Log(error) => return error.into(),
             StartError::ChaosExposed(_) => Failure::usage,
-            StartError::Listen { .. } | StartError::Directory { .. } | StartError::Key(KeyError::Io { .. } | KeyError::Missing(_)) => Failure::io,
+            StartError::Listen { .. }
+            | StartError::Directory { .. }
+            | StartError::Key(KeyError::Io { .. } | KeyError::Missing(_)) => Failure::io,
             _ => Failure::data,
         };
         failure(error.to_string())

@@ -31,7 +31,9 @@ pub fn check(data_dir: &Path, config: &Config, allow_others: bool) -> Result<(),
     match fs::read_to_string(&path) {
         Ok(first) if first.trim() == members || allow_others => Ok(()),
         Ok(first) => Err(StartError::OtherMembers { first: first.trim().to_string(), now: members }),
-        Err(error) if error.kind() == ErrorKind::NotFound => replace_file(&path, members + "\n").map_err(failed),
+        Err(error) if error.kind() == ErrorKind::NotFound => {
+            replace_file(&path, members + "\n").map_err(failed)
+        }
         Err(error) => Err(failed(error)),
     }
 }

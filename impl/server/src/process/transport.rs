@@ -83,7 +83,8 @@ impl Port {
     /// Sends a message now that a link fault holds back, or drops it. `place` selects it: 0 is the oldest to this
     /// receiver. Returns whether there was one.
     pub fn release(&self, to: NodeId, place: usize, is_dropped: bool) -> bool {
-        let is_wanted = |held: &Datagram| matches!(held, Datagram::Out(receiver, ..) if *receiver == Some(to));
+        let is_wanted =
+            |held: &Datagram| matches!(held, Datagram::Out(receiver, ..) if *receiver == Some(to));
         let taken = self.delayed.lock().take(Time(0), place, is_wanted);
         let Some(Datagram::Out(_, address, bytes)) = taken else { return false };
         is_dropped || self.socket.send_to(&bytes, address).is_ok()

@@ -68,7 +68,8 @@ impl World {
     pub fn fire_election_timer(&mut self, id: NodeId) -> bool {
         let Some(server) = self.servers.get_mut(&id) else { return false };
         let (local, incarnation) = (server.clock.now(self.now), server.incarnations);
-        let is_fired = server.incarnation.as_mut().is_some_and(|up| up.host.node.expire(Timer::Election, local));
+        let is_fired =
+            server.incarnation.as_mut().is_some_and(|up| up.host.node.expire(Timer::Election, local));
         if is_fired {
             self.queue.push(self.now, Scheduled::Wakeup { server: id, incarnation });
         }

@@ -1,0 +1,7 @@
+//! Tests of the core alone. The stories of whole clusters need the model, and are in `model/raft/tests`.
+
+mod chunks;
+mod quorum;
+mod regressions;
+mod sessions;
+mod timers;

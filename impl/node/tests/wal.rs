@@ -424,10 +424,10 @@ fn a_directory_with_other_files_is_refused() {
 fn another_format_is_refused() {
     let (disk, _) = written();
     let name = disk.names().unwrap().remove(0);
-    for format in [2, 4] {
+    for format in [3, 5] {
         let opened = open(&disk.with_changed_file(&name, |bytes| bytes[8] = format));
         assert!(
-            matches!(opened, Err(OpenError::Format { found, known: 3, .. }) if found == u32::from(format))
+            matches!(opened, Err(OpenError::Format { found, known: 4, .. }) if found == u32::from(format))
         );
     }
 }
@@ -457,7 +457,7 @@ fn log_format_is_stable() {
     let bytes = disk.read("log-0000000000000001", u64::MAX).unwrap();
     let hex = |bytes: &[u8]| format!("{:032x}", u128::from_be_bytes(bytes.try_into().unwrap()));
     let golden = [
-        "726166746c6f670a03000000b43678a1",
+        "726166746c6f670a04000000b43678a1",
         "ed5e0000000000000000000000000000",
         "01000000000000000100000000000000",
         "a010000000000000a000000000000000",

@@ -277,7 +277,7 @@ fn faults_are_injected_counted_and_healed() {
     cluster.kill(next);
     cluster.start_one(next);
     let faults = wait_for("its faults", || cluster.get(next, "/v1/chaos").map(|answer| answer.json()));
-    assert_eq!(faults["active"], json!(["disk: each sync is delayed by 5 ms"]));
+    assert_eq!(faults["active"], json!(["disk: each sync is delayed by 5 ms + 0 ms"]));
     assert!(fired(&cluster, next, "disk_slow") > 0);
     cluster.kill(next);
     let moved = cluster.dir.join("moved");

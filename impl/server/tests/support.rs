@@ -1,4 +1,4 @@
-//! Clusters of real `node` processes for tests. Each has its own directory and ports, and is cleaned up when it is
+//! Clusters of real server processes for tests. Each has its own directory and ports, and is cleaned up when it is
 //! dropped.
 
 use std::io::{Read, Write};

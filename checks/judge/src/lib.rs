@@ -14,9 +14,7 @@
 //! "one vote per term" is violated when n3 restarts. If the second leader then answers a read with stale data, the
 //! history shows that.
 //!
-//! [`quorums`] computes the quorum sizes that reports show.
 
 pub mod history;
 pub mod journals;
 pub mod linearizable;
-pub mod quorums;

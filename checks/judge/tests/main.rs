@@ -3,6 +3,5 @@
 mod fuzz;
 mod journals;
 mod linearizable;
-mod quorums;
 #[path = "../../../model/raft/tests/share.rs"]
 mod share;

@@ -4,7 +4,6 @@
 //! and the history are judged as those of real servers: the cores are replayed under the properties of the model, and the
 //! history must be linearizable.
 
-pub(crate) mod host_bugs;
 pub mod judge;
 mod memory;
 pub mod plan;
@@ -27,9 +26,9 @@ use self::judge::Finding;
 use self::plan::Plan;
 use self::plan::RecoveryCheck;
 use self::run::{Outcome, Recovery};
-use crate::run::seed::draw_seed;
 use crate::scenario::{Fault, Target, Time};
 use crate::verbs::cli::{On, RunOptions};
+use crate::verbs::start::draw_seed;
 
 /// One in this many runs is repeated, to make sure that the result is the same.
 const REPEATED: u64 = 20;

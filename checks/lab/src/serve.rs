@@ -27,7 +27,7 @@ use std::collections::VecDeque;
 use std::net::{AddrParseError, Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use axum::extract::{Extension, Json, Path as Name, Query, State};
 use axum::http::{StatusCode, header};
@@ -35,6 +35,7 @@ use axum::middleware;
 use axum::response::{Html, IntoResponse, Response};
 use axum::routing::{get, post};
 use clap::Args;
+use parking_lot::Mutex;
 use raftlab_cli::console::Console;
 use raftlab_server::http::guard::{self, Access};
 use raftlab_units::Failure;
@@ -45,8 +46,6 @@ use tokio::sync::Semaphore;
 
 use self::job::{Job, Worker};
 use self::session::{Operation, PlayedStep};
-use crate::cluster::lock::lock;
-use crate::report;
 
 const PAGE: &str = include_str!("serve/index.html");
 const STYLE: &str = include_str!("serve/lab.css");
@@ -271,7 +270,7 @@ async fn page(State(slots): State<Slots>, Json(request): Json<Play>) -> Result<R
 
 async fn explorer(State(slots): State<Slots>, Json(request): Json<Break>) -> Result<Response, Refused> {
     {
-        let mut running = lock(&EXPLORERS);
+        let mut running = EXPLORERS.lock();
         running.retain_mut(|(.., worker)| worker.is_running());
         if let Some((_, port, _)) = running.iter().find(|(known, ..)| *known == request) {
             return Ok(text("application/json", port.clone()));
@@ -279,7 +278,7 @@ async fn explorer(State(slots): State<Slots>, Json(request): Json<Break>) -> Res
     }
     let (json, worker) = job::run(&slots, &Job::Explorer(request.clone())).await?;
     if serde_json::from_slice::<u16>(&json).is_ok() {
-        let mut running = lock(&EXPLORERS);
+        let mut running = EXPLORERS.lock();
         if running.len() == EXPLORERS_MAX {
             running.pop_front();
         }
@@ -306,7 +305,7 @@ async fn run(
             // The name must not lead out of the directory.
             dir.push(Path::new(&name).file_name().unwrap_or_default());
         }
-        let mut stream = report::story(&dir)?;
+        let mut stream = raftlab_live::directory::judge(&dir)?.stream();
         let events_from = known.min(stream.events.len());
         stream.events.drain(..events_from);
         Ok(Story { stream, events_from })

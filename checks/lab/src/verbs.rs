@@ -6,36 +6,28 @@
 //! | `help` | the help text, and suggestions for words that are not commands |
 //! | `run` | `raftlab run`: one scenario or all of them |
 //! | [`live`] | commands that start a cluster of processes, or control one that is running |
-//! | `start`, [`supervise`] | a run from its start to its verdict, on any backend |
-//! | [`control`] | the socket through which other commands reach a run |
+//! | `start` | a run from its start to its verdict, on any backend |
 //! | `assignment` | `raftlab assignment`: a learner's hand-in |
 //! | `clean` | `raftlab clean`: deletes old runs |
 //! | `capture` | `raftlab run all --capture`: the evidence in the repository |
 //! | `compare` | two runs side by side |
 //! | `drill` | incidents as metrics and logs alone |
 
-mod assignment;
-mod capture;
 pub(crate) mod clean;
 pub mod cli;
-mod compare;
-pub mod control;
 pub mod diagnose;
-mod drill;
 mod help;
 pub mod live;
 mod run;
-mod start;
-pub mod supervise;
+pub(crate) mod start;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use raftlab_cli::Common;
 use raftlab_cli::console::{self, Console};
 use raftlab_units::{Failure, exit};
 
-use self::assignment::AssignmentArgs;
 use self::clean::CleanArgs;
-use self::cli::{CompareArgs, DiagnoseArgs, DrillArgs, On, ReportArgs, RunArgs, RunOptions, UpArgs};
+use self::cli::{DiagnoseArgs, On, ReportArgs, RunArgs, RunOptions, UpArgs};
 use self::start::Start;
 use crate::random::{self, RandomArgs};
 use crate::scenario::library;
@@ -62,10 +54,6 @@ enum Command {
     Run(RunArgs),
     /// Watch real processes survive a minute of faults
     Demo(RunOptions),
-    /// Run two scenarios or settings, and show what differs
-    Compare(CompareArgs),
-    /// Write a hand-in that shows each guarantee of Raft at work
-    Assignment(AssignmentArgs),
     /// Start a cluster of real processes
     Up(UpArgs),
     /// Carry out one scenario line: a fault, a load, a new server
@@ -83,8 +71,6 @@ enum Command {
     Client,
     /// Find the cause of an incident from metrics and logs
     Diagnose(DiagnoseArgs),
-    /// Practise on an incident: get its metrics and logs alone
-    Drill(DrillArgs),
     /// Explore every state of small clusters (the model checker)
     Check,
     /// Inject random faults under load, and check the recovery
@@ -120,26 +106,22 @@ pub fn main() -> Result<u8, Failure> {
     };
     match command {
         Command::Serve(args) => serve::serve(&args, console),
-        Command::Run(args) if args.capture.is_some() => capture::all(&args, common, console),
         Command::Run(args) => run::run(&args, common, console),
         Command::Demo(options) => {
             let start = Start::scenario(On::Udp, "raftlab demo".into(), library::find("demo")?)?;
             start.run(&options, common, console)
         }
-        Command::Compare(args) => compare::compare(&args, common, console),
-        Command::Assignment(args) => assignment::assignment(&args, common, console),
         Command::Up(args) => live::up(&args, common, console),
         Command::Do { line } | Command::Other(line) => match help::of_line(&line, &Cli::command())? {
             Some(help) => print(&help),
             None => live::execute(&line.join(" "), common, console),
         },
-        Command::Status => live::send(control::STATUS, common, console),
+        Command::Status => live::send(raftlab_live::control::STATUS, common, console),
         Command::Down => live::send("down", common, console),
         Command::Diagnose(DiagnoseArgs { alerts: Some(system), .. }) => {
             print(&raftlab_diagnose::alerts(&system))
         }
         Command::Diagnose(args) => diagnose::diagnose(&args, common, console),
-        Command::Drill(args) => drill::drill(&args, common, console),
         Command::Random(args) if args.on != On::Sim => live::soak(&args, common, console),
         Command::Random(args) => random::random(&args, common, console),
         Command::Report(args) => live::report(&args, console),

@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use raftlab_lab::verbs::control::{Connection, Reply, RunStatus, ServerStatus, listen};
 use raftlab_lab::verbs::live;
+use raftlab_live::control::{Connection, Reply, RunStatus, ServerStatus, listen};
 
 #[test]
 fn a_socket_works_in_a_directory_with_a_very_long_name() {

@@ -2,16 +2,11 @@
 
 mod assignment;
 mod clean;
-mod cluster;
 mod control;
 mod diagnose;
-mod findings;
 mod hostile;
 mod journals;
 mod random;
-mod reads_measured;
-mod report;
-mod run;
 mod serve;
 #[path = "../../../model/raft/tests/share.rs"]
 mod share;

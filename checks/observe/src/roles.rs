@@ -56,7 +56,7 @@ pub struct Timeline {
 }
 
 /// A server's leadership of one term.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct Leadership {
     /// The leader.
     pub server: String,

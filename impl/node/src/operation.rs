@@ -101,16 +101,21 @@ impl Action {
     }
 }
 
+impl fmt::Display for Action {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Action::Put(value) => write!(f, "put {value:?}"),
+            Action::Cas { expected, value } => write!(f, "cas {} → {}", Shown(expected), Shown(value)),
+            Action::Get | Action::Delete => f.write_str(self.name()),
+        }
+    }
+}
+
 impl fmt::Display for Operation {
     /// Formats an operation: `put "a"`, `get → nothing`, `cas "a" → "b" not swapped: "c"`, or
     /// `get failed: the server is down`. A question mark means an unknown outcome.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.action {
-            Action::Put(value) => write!(f, "put {value:?}")?,
-            Action::Get => f.write_str("get")?,
-            Action::Cas { expected, value } => write!(f, "cas {} → {}", Shown(expected), Shown(value))?,
-            Action::Delete => f.write_str("delete")?,
-        }
+        self.action.fmt(f)?;
         match &self.outcome {
             Outcome::Done => Ok(()),
             Outcome::Read(value) => write!(f, " → {}", Shown(value)),

@@ -4,9 +4,9 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use raftlab_cli::console;
-use raftlab_lab::cluster::processes::tied;
 use raftlab_lab::serve::job;
 use raftlab_lab::verbs;
+use raftlab_live::processes::parent_death;
 use raftlab_units::exit;
 
 #[global_allocator]
@@ -16,7 +16,7 @@ fn main() -> ExitCode {
     let arguments: Vec<OsString> = std::env::args_os().skip(1).collect();
     match arguments.first().and_then(|command| command.to_str()) {
         // The program starts itself with these three, so that it needs no other binary.
-        Some(tied::VERB) => tied::exec(&arguments),
+        Some(parent_death::VERB) => parent_death::exec(&arguments),
         Some(job::VERB) => job::main(),
         Some("server") => raftlab_server::program::main(renamed(arguments)),
         // These two have command lines of their own.

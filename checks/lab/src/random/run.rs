@@ -15,13 +15,13 @@ use raftlab_sim::{ClientId, ClientRequest, ClientResponse, JoinMode, NoObserver,
 use raftlab_units::micros;
 
 use self::recovery::Violation;
-use super::host_bugs::weaken;
 use super::memory::{Incarnations, Recorders};
 use super::plan::{Plan, RecoveryCheck};
-use crate::cluster::simulated::inject;
-use crate::cluster::simulated::workers::Workers;
 use crate::scenario::{DataFault, Fault, Injection, Target};
 use raftlab_judge::history::Operation;
+use raftlab_runner::simulated::host_bugs::weaken;
+use raftlab_runner::simulated::inject;
+use raftlab_runner::simulated::workers::Workers;
 
 /// Timeout for the recovery after the repair: a client is served, and all servers agree.
 const RECOVERS_WITHIN_US: u64 = 20_000_000;

@@ -10,9 +10,9 @@ use raftlab_units::{Failure, exit};
 use rayon::prelude::*;
 
 use super::RandomArgs;
-use super::host_bugs::{simulated, why_impossible};
 use super::judge::{Finding, run};
 use super::plan::Plan;
+use raftlab_runner::simulated::host_bugs::{simulated, why_impossible};
 
 /// Number of seeds that run at the same time.
 const CHUNK: u64 = 8;

@@ -8,10 +8,9 @@ use raftlab_core::Rule;
 use raftlab_model::Weakening;
 use serde::Serialize;
 
-use crate::random::host_bugs::simulated;
-use crate::run::files::RunDocument;
 use crate::scenario::Scenario;
 use crate::scenario::library::SCENARIOS;
+use raftlab_runner::simulated::host_bugs::simulated;
 
 /// Name of the run in URLs, if `lab serve` was given the directory of a single run.
 pub const THIS: &str = "this";
@@ -132,7 +131,7 @@ fn lighter(text: &str) -> String {
 
 /// Returns whether this is the directory of one run.
 pub fn is_run(dir: &Path) -> bool {
-    dir.join("run.json").exists()
+    raftlab_live::directory::is_run(dir)
 }
 
 /// Returns the runs in a directory, the newest first.
@@ -149,12 +148,13 @@ pub fn runs(dir: &Path) -> Vec<RecordedRun> {
 }
 
 fn recorded(dir: &Path) -> Option<RecordedRun> {
-    let document: RunDocument = serde_json::from_str(&fs::read_to_string(dir.join("run.json")).ok()?).ok()?;
-    let verdict = fs::read_to_string(dir.join("verdict.txt")).unwrap_or_default();
+    let report = fs::read(dir.join(raftlab_live::directory::REPORT)).unwrap_or_default();
+    let report: serde_json::Value = serde_json::from_slice(&report).unwrap_or_default();
+    is_run(dir).then_some(())?;
     Some(RecordedRun {
         name: dir.file_name()?.to_string_lossy().into_owned(),
-        title: document.scenario.unwrap_or_else(|| "a cluster started by hand".to_string()),
-        verdict: verdict.split("  ").next().unwrap_or_default().trim().to_string(),
-        is_running: document.ended_at_us.is_none(),
+        title: report["scenario"].as_str().unwrap_or("a live cluster").to_string(),
+        verdict: report["verdict"].as_str().unwrap_or("UNFINISHED").to_string(),
+        is_running: report.is_null(),
     })
 }

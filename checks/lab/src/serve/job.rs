@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::process::{ChildStdin, ChildStdout};
 
-use super::session::{self, Purpose, Scratch, Session};
+use super::session::{self, Purpose, Session};
 use super::{Break, Limit, Play, Played, Refused, Slots, search};
 use crate::verbs::clean::size;
 
@@ -60,8 +60,8 @@ pub(super) struct Worker {
 pub(super) async fn run(slots: &Slots, job: &Job) -> Result<(Vec<u8>, Worker), Refused> {
     let _slot = slots.acquire().await;
     // A killed process cannot delete its files.
-    let scratch = Scratch::create()?;
-    let done = tokio::time::timeout(LASTS_MAX, ask(job, &scratch.0)).await;
+    let scratch = tempfile::tempdir().map_err(raftlab_units::Failure::from)?;
+    let done = tokio::time::timeout(LASTS_MAX, ask(job, scratch.path())).await;
     let done = done.map_err(|_| Refused::exceeds(Limit::Time))?;
     done.map_err(|error| {
         Refused::new(format!("the simulation failed ({error}): see the output of `lab serve`"))

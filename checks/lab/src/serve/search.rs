@@ -21,7 +21,8 @@ use serde::Serialize;
 use super::Refused;
 use super::session::{self, Purpose};
 use super::snapshots;
-use crate::report::judgements;
+use raftlab_runner::Journals;
+use raftlab_runner::report::replay;
 
 /// Maximum time of a search.
 const LASTS_MAX: Duration = Duration::from_secs(30);
@@ -168,11 +169,10 @@ fn on_stage(scenario: &str, setup: Setup) -> Result<Setup, Refused> {
     if scenario.is_empty() {
         return Ok(setup);
     }
-    let (_, mut servers) = session::play_and(scenario, Purpose::Search, |dir, _, running| {
-        let recorded = journals::Journals::Directory(judgements::journals(dir));
-        journals::last_servers(&recorded, &judgements::options(dir)?, running)
-            .map_err(|error| Failure::data(error.to_string()))
-    })?;
+    let (_, run, running) = session::simulate(scenario, Purpose::Search)?;
+    let Journals::Inputs(inputs) = run.journals else { return Ok(setup) };
+    let servers = journals::last_servers(&inputs, &replay::options(&run.record), &running);
+    let mut servers = servers.map_err(|finding| Refused::new(finding.to_string()))?;
     if setup.bounds.max_compactions > 0 || servers.iter().any(|server| server.raft.snapshot().is_some()) {
         if servers.iter().any(|server| server.raft.term().0 > snapshots::TERM_MAX) {
             let error = format!(

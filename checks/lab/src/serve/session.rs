@@ -1,28 +1,21 @@
 //! Plays the scenario of a session in the simulator.
 
 use std::collections::BTreeSet;
-use std::fs;
-use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use raftlab_core::NodeId;
+use raftlab_judge::journals::Options;
+use raftlab_node::operation::{Operation as Request, Outcome};
+use raftlab_runner::record::Samples;
+use raftlab_runner::report::{Replay, replay};
+use raftlab_runner::{Report, Run, Setup, Verdict, play, simulated};
+use raftlab_scenario::{Command, Scenario};
 use raftlab_units::{Failure, exit};
-use raftlab_viewer::Verdict;
 use raftlab_viewer::stream::{Kind, Stream};
 use serde::Serialize;
 
 use super::{Limit, Refused};
-use crate::cluster::Cluster;
-use crate::cluster::recording::{Samples, Settings};
-use crate::cluster::simulated::Simulated;
-use crate::play::{self, Progress, end};
-use crate::report::{self, Judgements, judgements};
-use crate::run::narrator::Where;
-use crate::scenario::{Command, Scenario};
-use crate::verbs::supervise::FOUNDED_WITHIN;
-use raftlab_judge::history::{Operation as Request, Outcome};
-use raftlab_judge::journals::{self, Options};
 
 /// Minimum period at the end of a session whose events include every heartbeat, in microseconds. The page simulates
 /// less than this ahead, so playback stays within the period.
@@ -94,43 +87,21 @@ pub struct Operation {
     value: Option<String>,
 }
 
-/// Temporary directory that is deleted, with its contents, when this value is dropped.
-pub(super) struct Scratch(pub PathBuf);
-
-impl Scratch {
-    pub fn create() -> Result<Scratch, Failure> {
-        static COUNT: AtomicU64 = AtomicU64::new(0);
-        let name = format!("raftlab-{}-{}", std::process::id(), COUNT.fetch_add(1, Ordering::Relaxed));
-        let dir = std::env::temp_dir().join(name);
-        fs::create_dir_all(&dir).map_err(|error| Failure::at(&dir, &error))?;
-        Ok(Scratch(dir))
-    }
-}
-
-impl Drop for Scratch {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
-    }
-}
-
 /// Plays a scenario, and returns its events.
 ///
 /// # Errors
 ///
 /// If the scenario has a mistake, takes too many steps, or a line is not possible when its turn comes.
 pub fn play(text: &str, purpose: Purpose) -> Result<Session, Refused> {
-    let (session, (mut stream, requests)) = play_and(text, purpose, |dir, session, _| {
-        let judgements = if purpose == Purpose::Stage {
-            let options =
-                Options { all_events_from: Some(session.all_events_from), ..judgements::options(dir)? };
-            let replayed =
-                journals::judge(&journals::Journals::Directory(judgements::journals(dir)), &options);
-            Judgements { validation: Some(judgements::validation(replayed)), ..Judgements::default() }
-        } else {
-            judgements::judge(dir)?
-        };
-        report::story_and_requests(dir, &judgements)
-    })?;
+    let (session, Run { record, journals, .. }, _) = simulate(text, purpose)?;
+    let report = if purpose == Purpose::Stage {
+        let options = Options { all_events_from: Some(session.all_events_from), ..replay::options(&record) };
+        let replay = Replay::new(&record, &journals, &options);
+        Report::of(record, replay, None)
+    } else {
+        Report::new(record, &journals)
+    };
+    let (mut stream, requests) = (report.stream(), report.analysis.requests);
     if purpose == Purpose::Stage {
         (stream.verdict, stream.details) = (None, Vec::new());
     }
@@ -144,100 +115,56 @@ pub fn play(text: &str, purpose: Purpose) -> Result<Session, Refused> {
     Ok(cut(Session { stream, operations, ..session }))
 }
 
-/// Plays a scenario, and calls `then` with the directory of the run, the session, and the servers that were running at
-/// the end.
+/// Plays a scenario. Returns the session without its events, the run, and the servers that were running at the end.
 ///
 /// # Errors
 ///
-/// If the scenario has a mistake, a line is not possible when its turn comes, or `then` fails.
-pub fn play_and<T>(
-    text: &str,
-    purpose: Purpose,
-    then: impl FnOnce(&Path, &Session, &[NodeId]) -> Result<T, Failure>,
-) -> Result<(Session, T), Refused> {
+/// If the scenario has a mistake, takes too many steps, or a line is not possible when its turn comes.
+pub fn simulate(text: &str, purpose: Purpose) -> Result<(Session, Run, Vec<NodeId>), Refused> {
     let scenario = Scenario::parse("session", text)
         .map_err(|error| Refused { line: error.line(), ..Refused::new(error.to_string()) })?;
-    let scratch = Scratch::create()?;
     let has_load = scenario.steps.iter().any(|step| matches!(step.command, Command::Load(_)));
-    let settings = settings(&scenario, purpose, has_load)?;
-    let mut simulated = Simulated::create(&scratch.0, settings, Where::Nowhere)?;
-    let mut is_exhausted = simulated.limit_steps(STEPS_MAX);
-    let cluster = Cluster::new(simulated.recording(), Box::new(simulated))?;
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
-    let runtime = runtime.map_err(|error| Failure::io(format!("starting a simulation: {error}")))?;
-    let mut progress = Progress::default();
+    let samples = match purpose {
+        Purpose::Report => Samples::All,
+        Purpose::Stage if has_load => Samples::Status,
+        Purpose::Stage | Purpose::Search => Samples::None,
+    };
+    let setup =
+        Setup { command: "raftlab run session.scenario".into(), samples, ..Setup::new(scenario.clone()) };
+    let cluster = simulated::cluster(setup, Box::new(|_| {}), STEPS_MAX)?;
     let simulation = async {
-        let began = cluster.run.now().at_us;
         // Continue even if no leader is elected: a disabled rule can cause that, and the user should see it.
-        if let Err(failure) = cluster.found(FOUNDED_WITHIN).await
+        if let Err(failure) = cluster.bootstrap().await
             && failure.exit != exit::UNREACHABLE
         {
             return Err(failure);
         }
-        progress.times.push(cluster.run.now().at_us);
-        play::play(&cluster, &scenario, &mut progress).await;
-        // An expectation that fails ends the scenario. A person can go on from there.
-        if progress.outcomes.last().is_some_and(|outcome| !outcome.holds) {
-            progress.times.push(cluster.run.now().at_us);
-        }
-        let running: Vec<_> = cluster.running().into_iter().collect();
-        let end = cluster.run.now().at_us;
-        let names = scenario.steps.iter().filter_map(|step| match &step.command {
-            Command::Operate(operate) => Some(operate.name.clone()),
-            _ => None,
-        });
-        let answered = names.filter(|name| cluster.run.workload.outcome(name).is_some()).collect();
-        if purpose != Purpose::Search {
-            // Advance the clock, so that the shutdown comes after the session's end and can be cut from its events.
-            cluster.backend.sleep(Duration::from_micros(1)).await;
-            end::stop_all(&cluster).await?;
-            end::record(&cluster, &progress)?;
-        }
-        Ok::<_, Failure>((running, answered, began, end))
+        play::play(&cluster).await;
+        let (running, end) = (cluster.running().into_iter().collect(), cluster.run.now());
+        let names: Vec<_> = cluster.run.record().request_names.values().cloned().collect();
+        let answered = names.into_iter().filter(|name| cluster.run.answer(name).is_some()).collect();
+        // Advance the clock, so that the shutdown comes after the session's end and can be cut from its events.
+        cluster.backend.sleep(Duration::from_micros((purpose != Purpose::Search).into())).await;
+        let run = if purpose == Purpose::Search { cluster.finish()? } else { cluster.shut_down().await? };
+        Ok::<_, Failure>((run, running, answered, end))
     };
-    let played = runtime.block_on(async {
-        tokio::select! {
-            biased;
-            played = simulation => Some(played),
-            _ = is_exhausted.changed() => None,
-        }
-    });
-    let line = scenario.steps.get(progress.times.len()).map(|step| step.line);
-    let played = played.filter(|_| !*is_exhausted.borrow());
-    let (running, answered, began, end) =
-        played.ok_or_else(|| Refused { line, ..Refused::exceeds(Limit::Steps) })??;
-    drop(cluster);
-    if let Some(Failure { message, .. }) = progress.stopped {
-        return Err(Refused { line, ..Refused::new(message) });
+    let line = |done: usize| scenario.steps.get(done).map(|step| step.line);
+    let exhausted =
+        || Refused { line: line(cluster.run.record().steps.len()), ..Refused::exceeds(Limit::Steps) };
+    let (run, running, answered, end) = simulation.now_or_never().ok_or_else(exhausted)??;
+    if let Some(failure) = &run.record.stopped {
+        return Err(Refused { line: line(run.record.steps.len()), ..Refused::new(failure.to_string()) });
     }
-    let starts = [began].into_iter().chain(progress.times.iter().copied());
-    let lines = scenario.steps.iter().zip(starts.zip(&progress.times)).map(|(step, (at, until))| {
-        PlayedStep { line: step.line, text: step.command.to_string(), at: at - began, until: until - began }
+    let lines = scenario.steps.iter().zip(&run.record.steps).map(|(step, span)| PlayedStep {
+        line: step.line,
+        text: step.command.to_string(),
+        at: span.from_us,
+        until: span.until_us,
     });
     let (stream, operations) = (Stream::default(), Vec::new());
     // Round down so that this time changes rarely: after each change, the page needs all events again.
     let all_events_from = if has_load { NEVER_US } else { (end / RECENT_US).saturating_sub(1) * RECENT_US };
-    let session =
-        Session { stream, lines: lines.collect(), operations, end: end - began, all_events_from, answered };
-    let result = then(&scratch.0, &session, &running)?;
-    Ok((session, result))
-}
-
-fn settings(scenario: &Scenario, purpose: Purpose, has_load: bool) -> Result<Settings, Failure> {
-    let (initial_voters, flags) = scenario.founding();
-    Ok(Settings {
-        command: "lab run session.scenario".to_string(),
-        seed: 1,
-        initial_voters,
-        flags,
-        is_recorded: true,
-        samples: match purpose {
-            Purpose::Report => Samples::All,
-            Purpose::Stage if has_load => Samples::Status,
-            Purpose::Stage | Purpose::Search => Samples::None,
-        },
-        scenario: Some(scenario.clone()),
-    })
+    Ok((Session { stream, lines: lines.collect(), operations, end, all_events_from, answered }, run, running))
 }
 
 /// Describes the requests, with what is known of them at the end of the scenario.

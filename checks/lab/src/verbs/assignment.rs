@@ -15,8 +15,9 @@ use raftlab_viewer::overview::{self, Evidence, Part, Row};
 
 use super::cli::{On, RunArgs};
 use super::drill::Away;
-use super::{run, supervise};
-use crate::cluster::recording::JOURNALS;
+use super::{run};
+use raftlab_live::supervise;
+use raftlab_live::directory::JOURNALS;
 use crate::run::files::{RunDocument, ScenarioDocument};
 
 /// Arguments of `raftlab assignment`, which writes a learner's hand-in, or checks one.

@@ -25,7 +25,7 @@ const WITH_PAGE: [&str; 3] = ["truncated", "survives", "lease"];
 ///
 /// If other options contradict `--capture`, or a file cannot be written.
 pub fn all(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
-    if args.scenario.as_deref() != Some("all") || !args.on.launcher().is_deterministic() {
+    if args.scenario.as_deref() != Some("all") || args.on != super::cli::On::Sim {
         let says = "`--capture` works only with `all`, in the simulator: raftlab run all --capture DIR";
         return Err(Failure::usage(says));
     }

@@ -9,12 +9,10 @@ use clap::{Args, ValueEnum};
 use raftlab_judge::journals::IncarnationId;
 use raftlab_node::journal;
 
-use crate::cluster::launcher::Launcher;
-use crate::cluster::processes::Live;
-use crate::cluster::processes::etcd::Etcd;
-use crate::cluster::processes::hashicorp::Hashicorp;
-use crate::cluster::processes::node::Node;
-use crate::cluster::simulated::Simulator;
+use raftlab_live::processes::etcd::Etcd;
+use raftlab_live::processes::hashicorp::Hashicorp;
+use raftlab_live::processes::node::Node;
+use raftlab_live::processes::{Launcher, Live};
 
 /// Arguments of `raftlab up`.
 #[derive(Clone, Debug, Args)]
@@ -34,7 +32,7 @@ pub struct RunOptions {
     /// Whether the run is part of a larger command, so that `runs/latest` does not point to it.
     #[arg(skip)]
     pub is_part: bool,
-    /// Whether to save the servers' metrics pages and logs: see [`Samples::Scrapes`](crate::cluster::recording::Samples).
+    /// Whether to save the servers' metrics pages and logs: see [`Samples::Scrapes`](raftlab_runner::recording::Samples).
     #[arg(skip)]
     pub is_scraped: bool,
     /// Directory of a run that is part of a larger command.
@@ -95,13 +93,13 @@ pub enum On {
 }
 
 impl On {
-    /// Returns the launcher of these servers.
-    pub fn launcher(self) -> &'static dyn Launcher {
+    /// Returns the launcher of these servers. `None` for the simulator, which needs no processes.
+    pub fn launcher(self) -> Option<&'static dyn Launcher> {
         match self {
-            On::Sim => &Simulator,
-            On::Udp => &Live::<Node>(PhantomData),
-            On::Etcd => &Live::<Etcd>(PhantomData),
-            On::Hashicorp => &Live::<Hashicorp>(PhantomData),
+            On::Sim => None,
+            On::Udp => Some(&Live::<Node>(PhantomData)),
+            On::Etcd => Some(&Live::<Etcd>(PhantomData)),
+            On::Hashicorp => Some(&Live::<Hashicorp>(PhantomData)),
         }
     }
 

@@ -13,7 +13,8 @@ use raftlab_viewer::overview::{self, Part, Row};
 use serde::Serialize;
 
 use super::cli::{CompareArgs, On, RunArgs, RunOptions};
-use super::{run, start, supervise};
+use super::{run, start};
+use raftlab_live::supervise;
 use crate::scenario::library;
 use figures::{Figure, capitalized};
 

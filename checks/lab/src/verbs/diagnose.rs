@@ -5,16 +5,15 @@ use std::path::Path;
 use raftlab_cli::console::{Console, fit};
 use raftlab_cli::{Common, WriteOut};
 use raftlab_diagnose::{Diagnosis, Health, Input};
-use raftlab_observe::Monitoring;
+use raftlab_live::directory;
 use raftlab_units::{Failure, exit};
 
 use super::cli::DiagnoseArgs;
-use crate::run::read;
 
 /// Prints the diagnosis. The exit code is 3 if it is undecided.
 pub(super) fn diagnose(args: &DiagnoseArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
     let input = match args.what.as_slice() {
-        [dir] if Path::new(dir).join("samples.jsonl").exists() => of_run(Path::new(dir))?,
+        [dir] if directory::is_run(Path::new(dir)) => of_run(Path::new(dir))?,
         sources => Input::gather(sources, args.lasts, |note| console.note(note))?,
     };
     let diagnosis = Diagnosis::of(input);
@@ -32,14 +31,5 @@ pub(super) fn diagnose(args: &DiagnoseArgs, common: &Common, console: &Console) 
 ///
 /// Returns an error if the run's files are missing or damaged.
 pub fn of_run(dir: &Path) -> Result<Input, Failure> {
-    let mut files = Vec::new();
-    let monitoring = Monitoring {
-        samples: read::lines(dir, "samples.jsonl", true, &mut files),
-        events: read::lines(dir, "events.jsonl", false, &mut files),
-        load: read::lines(dir, "load.jsonl", false, &mut files),
-    };
-    match files.iter().flat_map(|file| &file.defects).next() {
-        Some(defect) => Err(Failure::data(format!("{}/{defect}", dir.display()))),
-        None => Ok(Input::recorded(monitoring)?.with_logs(dir)),
-    }
+    Ok(Input::recorded(directory::load(dir)?.monitoring)?.with_logs(dir))
 }

@@ -11,7 +11,7 @@ use raftlab_units::{Failure, exit};
 
 use super::cli::{DrillArgs, On, RunArgs, RunOptions};
 use super::{run, start};
-use crate::run::seed::draw_seed;
+use crate::verbs::start::draw_seed;
 use crate::scenario::library;
 
 /// A practice incident. Its number in the list of `raftlab drill` does not reveal the cause.

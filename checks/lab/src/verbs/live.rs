@@ -11,13 +11,13 @@ use raftlab_node::journal;
 use raftlab_units::{Failure, exit};
 
 use super::cli::{On, ReportArgs, UpArgs};
-use super::control::{Connection, Reply, RunStatus, STATUS, ServerStatus};
 use super::start::Start;
 use crate::random::RandomArgs;
-use crate::report;
-use crate::report::judgements;
-use crate::run::seed::draw_seed;
 use crate::scenario::{self, Command, Fault, Load, Member, Target};
+use crate::verbs::start::draw_seed;
+use raftlab_live::control::Ended;
+use raftlab_live::control::{Connection, Reply, RunStatus, STATUS, ServerStatus};
+use raftlab_live::directory;
 
 /// `raftlab up`: starts a cluster that runs until `raftlab down`.
 ///
@@ -68,21 +68,22 @@ pub fn report(ReportArgs { dir, killed }: &ReportArgs, console: &Console) -> Res
     let mut files = std::fs::read_dir(dir).into_iter().flatten().flatten();
     if files.any(|file| file.file_name().to_str().and_then(journal::named).is_some()) {
         let options = Options { killed: killed.iter().copied().collect(), ..Options::default() };
-        let checked =
-            judgements::validation(journals::judge(&journals::Journals::Directory(dir.clone()), &options));
-        let (summary, findings) = checked.lines.split_first().expect("the first line is the summary");
-        for finding in findings {
+        let replayed = journals::judge(&journals::Journals::Directory(dir.clone()), &options);
+        for finding in &replayed.findings {
             console.print(&fit(&format!("✗ {finding}\n")));
         }
-        console.print(&fit(&format!("VERDICT {}\n", checked.verdict.line(summary, checked.exit))));
-        return Ok(checked.exit);
+        let exit = replayed.verdict.exit();
+        console.print(&fit(&format!("VERDICT {}\n", replayed.verdict.line(replayed.summary(), exit))));
+        return Ok(exit);
     }
     if !killed.is_empty() {
         return Err(Failure::usage("a run knows which processes it killed: leave out --killed"));
     }
-    let (text, exit) = report::report(dir, &judgements::judge(dir)?)?;
-    console.print(&fit(&text));
-    Ok(exit)
+    let report = directory::judge(dir)?;
+    directory::save_report(dir, &report)?;
+    let ended = Ended::new(Ok(&report), dir);
+    console.print(&fit(&format!("{}\n{}", report.text(), text(&Reply::Ended(ended.clone())))));
+    Ok(ended.exit)
 }
 
 /// `raftlab do`: carries out a line of a scenario on the running cluster.

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::channel;
-use std::sync::{Mutex, PoisonError, RwLock};
 use std::time::Instant;
 
 use clap::CommandFactory;
+use parking_lot::{Mutex, RwLock};
 use raftlab_cli::Common;
 use raftlab_cli::console::{Console, fit, wrap_words};
 use raftlab_server::program::Flags;
@@ -18,14 +18,13 @@ use raftlab_viewer::overview::{self, Part};
 
 use super::cli::RunArgs;
 use super::start::{self, Start};
-use super::supervise;
-use crate::cluster::lock::lock;
-use crate::cluster::processes::etcd::PROGRAM;
-use crate::cluster::processes::hashicorp;
-use crate::play::end::Ended;
-use crate::run::narrator::Where;
 use crate::scenario::library;
 use crate::scenario::{Command, Scenario};
+use crate::verbs::start::Output;
+use raftlab_live::control::Ended;
+use raftlab_live::processes::etcd::PROGRAM;
+use raftlab_live::processes::hashicorp;
+use raftlab_live::supervise;
 
 /// Highest number of servers that `--set servers=N` accepts.
 const SERVERS_MAX: u64 = 9;
@@ -41,7 +40,7 @@ pub fn run(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Fai
             "`--jobs` is the number of scenarios that run at the same time: raftlab run all --jobs 2",
         ));
     }
-    if args.check_determinism && !args.on.launcher().is_deterministic() {
+    if args.check_determinism && args.on != super::cli::On::Sim {
         return Err(Failure::usage(
             "`--check-determinism` needs the simulator: real processes always differ",
         ));
@@ -84,7 +83,7 @@ pub fn start(name: &str, args: &RunArgs) -> Result<Start, Failure> {
 ///
 /// If there is no such scenario, an option is invalid, or the run fails before its verdict.
 pub fn run_silently(name: &str, args: &RunArgs, common: &Common) -> Result<Ended, Failure> {
-    Ok(start(name, args)?.run_to(&args.run, common, Where::Nowhere)?.0)
+    Ok(start(name, args)?.run_to(&args.run, common, Output::Nowhere)?.0)
 }
 
 /// Scenarios that measure latencies. On real processes, no other scenario runs at the same time.
@@ -98,9 +97,9 @@ fn all(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Failure
     let (together, interrupted) = (RwLock::new(()), supervise::interrupted()?);
     let (parts, launcher) = (Mutex::new(BTreeMap::new()), args.on.launcher());
     let run = |name: &str| {
-        let is_alone = !launcher.is_deterministic() && MEASURES.contains(&name);
-        let _alone = is_alone.then(|| together.write().unwrap_or_else(PoisonError::into_inner));
-        let _beside = (!is_alone).then(|| together.read().unwrap_or_else(PoisonError::into_inner));
+        let is_alone = launcher.is_some() && MEASURES.contains(&name);
+        let _alone = is_alone.then(|| together.write());
+        let _beside = (!is_alone).then(|| together.read());
         if interrupted.load(Ordering::Relaxed) {
             return (Some(exit::INCOMPLETE), "not run: interrupted".to_string());
         }
@@ -113,9 +112,10 @@ fn all(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Failure
         let common = Common { out: None, quiet: true, ..common.clone() };
         let title = library::find(name).map_or(String::new(), |scenario| scenario.title().to_string());
         let ended =
-            run_silently(name, &args, &common).unwrap_or_else(|failure| Ended::failed(&failure, &parent));
+            run_silently(name, &args, &common).unwrap_or_else(|failure| Ended::new(Err(&failure), &parent));
         let place = library::SCENARIOS.iter().position(|(known, _)| *known == name);
-        lock(&parts)
+        parts
+            .lock()
             .insert(place, Part::of_run(name, &format!("`{name}` {title}"), ended.verdict, &ended.says));
         let says = match ended.verdict {
             Verdict::Verified => ended.says,
@@ -124,7 +124,11 @@ fn all(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Failure
         };
         (Some(ended.exit), says)
     };
-    let jobs = args.jobs.map_or_else(|| launcher.jobs(), usize::from);
+    let jobs = args
+        .jobs
+        .map(usize::from)
+        .or(launcher.map(|launcher| launcher.jobs()))
+        .unwrap_or_else(rayon::current_num_threads);
     let (mut worst, mut verdict) =
         (exit::OK, "VERIFIED  every scenario that ran meets its expectations   exit 0".to_string());
     in_order(
@@ -150,7 +154,7 @@ fn all(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Failure
     );
     let path = parent.join("verdict.txt");
     fs::write(&path, verdict + "\n").map_err(|error| Failure::at(&path, &error))?;
-    let parts: Vec<_> = parts.into_inner().unwrap_or_else(PoisonError::into_inner).into_values().collect();
+    let parts: Vec<_> = parts.into_inner().into_values().collect();
     let page = parent.join("index.html");
     let intro =
         ["Each scenario breaks a cluster in one way. Open its story to see every step with its reason."

@@ -1,34 +1,78 @@
 //! Everything that the commands with a cluster of their own have in common: `raftlab up`, `run`, `demo`, `random --on`.
 
-use std::fs::{self, File};
-use std::io;
+use std::fs;
+use std::hash::{BuildHasher, Hasher, RandomState};
+use std::io::Write;
 use std::path::{Path, PathBuf};
 
-use raftlab_cli::console::{Console, fit};
+use raftlab_cli::console::{Console, fit, known_width, wrap_paragraphs, wrap_words};
 use raftlab_cli::rundir::{self, RunDir};
 use raftlab_cli::{Common, WriteOut};
-use raftlab_node::journal;
-use raftlab_node::peers::server_name;
+use raftlab_live::control::Ended;
+use raftlab_live::{directory, supervise};
+use raftlab_runner::cluster::Cluster;
+use raftlab_runner::record::Samples;
+use raftlab_runner::recording::Listener;
+use raftlab_runner::report::text::Section;
+use raftlab_runner::transcript::{INDENT, Line, Narrator};
+use raftlab_runner::{Report, Setup, Verdict, simulate};
+use raftlab_scenario::Scenario;
+use raftlab_units::untrusted::printable;
 use raftlab_units::{Failure, exit};
-use rayon::prelude::*;
 
 use super::clean::size;
 use super::cli::{On, RunOptions};
-use super::supervise::{self, Plan};
-use crate::cluster::Cluster;
-use crate::cluster::recording::{JOURNALS, Samples, Settings};
-use crate::play::end::Ended;
-use crate::run::files::DELETED;
-use crate::run::narrator::Where;
-use crate::run::seed::{draw_seed, with_seed};
-use crate::scenario::Scenario;
-
-/// Total size of a run's journals in bytes above which they are compressed. A report has every event only if the journals
-/// are small, so those stay as they are.
-const JOURNAL_BYTES_MAX: u64 = 4_000_000;
 
 /// Size in bytes above which the recordings of a successful run are deleted.
 const RUN_BYTES_MAX: u64 = 20_000_000;
+
+/// Destination of the transcript of a run, while it is running.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Output {
+    /// Standard output: the transcript is the result of the command.
+    Stdout,
+    /// Standard error: standard output is used for a document.
+    Stderr,
+    /// Nothing is printed.
+    Nowhere,
+}
+
+impl Output {
+    /// Returns the destination that the flags select.
+    fn of(common: &Common) -> Output {
+        match (common.quiet, common.write_out == WriteOut::Json) {
+            (true, _) => Output::Nowhere,
+            (false, true) => Output::Stderr,
+            (false, false) => Output::Stdout,
+        }
+    }
+
+    fn print(self, text: &str) {
+        let text = if known_width().is_some() { fit(&printable(text)) } else { printable(text) };
+        // A closed pipe must not stop the run.
+        let _ = match self {
+            Output::Stdout => writeln!(std::io::stdout().lock(), "{text}"),
+            Output::Stderr => writeln!(std::io::stderr().lock(), "{text}"),
+            Output::Nowhere => Ok(()),
+        };
+    }
+
+    /// Returns a listener that prints the transcript.
+    fn listener(self) -> Listener {
+        let mut narrator = Narrator::default();
+        Box::new(move |entry| {
+            for line in narrator.tell(entry) {
+                let text = if known_width().is_some() { wrap_words(&line.text, INDENT) } else { line.text };
+                self.print(&Line { text, ..line }.to_string());
+            }
+        })
+    }
+}
+
+/// Returns a random seed that is short enough to type.
+pub fn draw_seed() -> u64 {
+    RandomState::new().build_hasher().finish() >> 32
+}
 
 /// A run that a command has prepared, but not yet started.
 #[derive(Clone, Debug)]
@@ -63,7 +107,7 @@ impl Start {
 
     /// Returns why the servers cannot run the scenario, such as a fault that cannot be injected. `None` if they can.
     pub fn why_unsupported(&self) -> Option<String> {
-        self.on.launcher().why_unsupported(self.scenario.as_ref()?, &self.flags)
+        self.on.launcher()?.why_unsupported(self.scenario.as_ref()?, &self.flags)
     }
 
     /// Checks that this machine has everything that the run needs.
@@ -71,7 +115,9 @@ impl Start {
         if let Some(message) = self.why_unsupported() {
             return Err(Failure { exit: exit::INCOMPLETE, message });
         }
-        self.on.launcher().check_machine(self.scenario.as_ref(), &self.flags)
+        self.on
+            .launcher()
+            .map_or(Ok(()), |launcher| launcher.check_machine(self.scenario.as_ref(), &self.flags))
     }
 
     /// Carries out the run from start to end, and prints the result.
@@ -85,19 +131,25 @@ impl Start {
             console.print(&fit(&format!("VERDICT INCOMPLETE  {why}   exit {exit}\n")));
             return Ok(exit);
         }
-        let has_document = common.write_out == WriteOut::Json && self.scenario.is_some();
-        let (ended, rerun) = self.run_to(options, common, Where::of(common))?;
-        if has_document {
-            let path = ended.report.with_file_name("scenario.json");
-            console.print(&fs::read_to_string(&path).map_err(|error| Failure::at(&path, &error))?);
+        let output = Output::of(common);
+        let (ended, report) = self.run_to(options, common, output)?;
+        let failed = report
+            .verdict
+            .checks
+            .iter()
+            .filter(|result| !result.is_good())
+            .map(|result| format!("  {result}"));
+        report.section(Section::Measurements).into_iter().chain(failed).for_each(|line| output.print(&line));
+        if common.write_out == WriteOut::Json {
+            console.print(&report.json());
         } else {
-            let (report, verdict) = (ended.report.display(), ended.line());
-            console.print(&fit(&format!("report  {report}\nVERDICT {verdict}\nrerun   {rerun}\n")));
+            let (page, verdict, rerun) = (ended.report.display(), ended.line(), report.record.setup.rerun());
+            console.print(&fit(&format!("report  {page}\nVERDICT {verdict}\nrerun   {rerun}\n")));
         }
         Ok(ended.exit)
     }
 
-    /// Carries out the run from start to end. Returns the result, and the command that repeats the run.
+    /// Carries out the run from start to end. Returns its result in short, and its report.
     ///
     /// # Errors
     ///
@@ -106,91 +158,47 @@ impl Start {
         self,
         options: &RunOptions,
         common: &Common,
-        to: Where,
-    ) -> Result<(Ended, String), Failure> {
+        output: Output,
+    ) -> Result<(Ended, Report), Failure> {
         self.check()?;
         let Start { on, command, name, initial_voters, mut flags, scenario, is_repeated } = self;
         let dir = directory_of(options, common, &name)?;
         // The scenarios were written for seed 1. Runs that cannot be repeated exactly get a random seed.
-        let seed =
-            common.seed.unwrap_or_else(|| if on.launcher().is_deterministic() { 1 } else { draw_seed() });
-        let command = command + &typed(options);
-        let rerun = with_seed(&command, seed);
+        let seed = common.seed.unwrap_or_else(|| if on == On::Sim { 1 } else { draw_seed() });
         flags.extend(options.flags.iter().cloned());
-        let greeting = if scenario.is_some() { where_it_is } else { first_steps };
-        let shows_violation = scenario.as_ref().is_some_and(|scenario| !scenario.violations().is_empty());
-        let is_recorded = !options.no_record;
+        let (command, is_recorded) = (command + &typed(options), !options.no_record);
         let samples = if options.is_scraped { Samples::Scrapes } else { Samples::All };
-        let settings = Settings { command, seed, initial_voters, flags, is_recorded, samples, scenario };
-        let plan = Plan { on, dir: dir.clone(), settings, greeting };
-        let ended = if is_repeated { supervise::run_twice(plan, to) } else { supervise::run(plan, to) };
-        compress_journals(&dir.join(JOURNALS));
-        let is_good = ended.as_ref().is_ok_and(|ended| ended.exit == exit::OK);
-        let is_kept = options.keep_data || !(is_good || options.is_scraped);
-        tidy(&dir, is_kept);
-        if !is_kept && !options.is_scraped && !shows_violation && size(&dir) > RUN_BYTES_MAX {
-            // Ignore errors: the files then only take more disk space.
-            let _ = delete_recordings(&dir);
+        let setup =
+            Setup { command, seed, flags, is_recorded, samples, scenario, ..Setup::by_hand(initial_voters) };
+        if let Some(Scenario { about, .. }) = &setup.scenario {
+            let about = if about.is_empty() { String::new() } else { wrap_paragraphs(about, 0) + "\n\n" };
+            let marks = "» line of the scenario · ✔ as expected · ✗ fault · + other change";
+            output.print(&format!("{about}run     {}\nmarks   {marks}", dir.display()));
         }
-        Ok((ended?, rerun))
-    }
-}
-
-/// Compresses the journals of a long run. Files of other systems stay as they are.
-fn compress_journals(dir: &Path) {
-    let files = fs::read_dir(dir).into_iter().flatten().flatten();
-    let files = files.filter(|file| file.file_name().to_string_lossy().ends_with(journal::SUFFIX));
-    let files: Vec<_> = files.filter_map(|file| Some((file.path(), file.metadata().ok()?.len()))).collect();
-    if files.iter().map(|(_, bytes)| bytes).sum::<u64>() > JOURNAL_BYTES_MAX {
-        // Ignore errors: the files then only take more disk space.
-        files.par_iter().for_each(|(path, _)| _ = journal::compress(path));
-    }
-}
-
-/// Deletes the journals of a run that was checked. While it is still too large, also deletes its other long recordings.
-fn delete_recordings(run: &Path) -> io::Result<()> {
-    let why = "the run took more than 20 MB, so its recordings were deleted after the check. Its report is index.html. \
-               To keep them, start a run with --keep-data";
-    fs::write(run.join(DELETED), why)?;
-    for journal in fs::read_dir(run.join(JOURNALS)).into_iter().flatten() {
-        fs::remove_file(journal?.path())?;
-    }
-    for name in ["history.jsonl", "samples.jsonl"] {
-        if size(run) > RUN_BYTES_MAX {
-            fs::remove_file(run.join(name))?;
+        let greet = |cluster: &Cluster| {
+            if cluster.run.setup.scenario.is_none() {
+                output.print(&first_steps(cluster, &dir));
+            }
+        };
+        let report = match on.launcher() {
+            Some(launcher) => supervise::run(launcher, &dir, setup, output.listener(), &greet),
+            None => supervise::simulate(&dir, setup, output.listener()),
+        };
+        let is_verified = report.as_ref().is_ok_and(|report| report.verdict.verdict == Verdict::Verified);
+        let is_good = report.as_ref().is_ok_and(|report| report.verdict.verdict.exit() == exit::OK);
+        directory::tidy(&dir, options.keep_data || !(is_good || options.is_scraped));
+        let report = report?;
+        if is_repeated && simulate(report.record.setup.clone())?.record != report.record {
+            return Err(Failure::internal(format!(
+                "two runs of seed {seed} differ: the first is in {}",
+                dir.display()
+            )));
         }
+        if is_verified && !options.keep_data && !options.is_scraped && size(&dir) > RUN_BYTES_MAX {
+            directory::trim(&dir, &report.record)?;
+        }
+        Ok((Ended::new(Ok(&report), &dir), report))
     }
-    Ok(())
-}
-
-/// Deletes the data directories of the servers, or frees the space that their logs have only reserved.
-fn tidy(run: &Path, is_kept: bool) {
-    let entries = fs::read_dir(run).into_iter().flatten().flatten();
-    let servers =
-        entries.filter(|entry| entry.file_name().to_str().is_some_and(|name| server_name(name).is_ok()));
-    for server in servers {
-        // Ignore errors: the files then only take more disk space.
-        let _ = if is_kept { free_zeros(&server.path()) } else { fs::remove_dir_all(server.path()) };
-    }
-}
-
-/// Turns the zeros at the end of each file into a hole, which needs no space, and deletes spare segments. The logs
-/// stay the same.
-fn free_zeros(path: &Path) -> io::Result<()> {
-    if path.is_dir() {
-        return fs::read_dir(path)?.try_for_each(|entry| free_zeros(&entry?.path()));
-    }
-    if path.extension().is_some_and(|extension| extension == "tmp") {
-        return fs::remove_file(path);
-    }
-    let bytes = fs::read(path)?;
-    // etcd reserves 128 MB, which is too much to look at byte by byte.
-    let zeros = [0; 4096];
-    let end = bytes.chunks(zeros.len()).rposition(|block| block != &zeros[..block.len()]);
-    let end = end.map_or(0, |last| (last + 1) * zeros.len());
-    let file = File::options().write(true).open(path)?;
-    file.set_len(end as u64)?;
-    file.set_len(bytes.len() as u64)
 }
 
 fn directory_of(options: &RunOptions, common: &Common, name: &str) -> Result<PathBuf, Failure> {
@@ -209,11 +217,11 @@ fn directory_of(options: &RunOptions, common: &Common, name: &str) -> Result<Pat
 ///
 /// If the directory contains a run already, or cannot be created.
 pub fn directory(given: Option<&Path>, name: &str) -> Result<PathBuf, Failure> {
-    let has_run = |dir: &Path| dir.join("run.json").exists();
-    let has_part =
-        |dir: &Path| fs::read_dir(dir).into_iter().flatten().flatten().any(|entry| has_run(&entry.path()));
+    let has_part = |dir: &Path| {
+        fs::read_dir(dir).into_iter().flatten().flatten().any(|entry| directory::is_run(&entry.path()))
+    };
     if let Some(dir) = given
-        && (has_run(dir) || has_part(dir))
+        && (directory::is_run(dir) || has_part(dir))
     {
         let message = format!("{} already contains a run: choose another directory", dir.display());
         return Err(Failure::data(message));
@@ -234,22 +242,16 @@ fn typed(options: &RunOptions) -> String {
     format!("{record}{separator}{flags}")
 }
 
-fn where_it_is(cluster: &Cluster) -> String {
-    let marks = "» line of the scenario · ✔ as expected · ✗ fault · + other change";
-    format!("run     {}\nmarks   {marks}", cluster.run.dir().display())
-}
-
-fn first_steps(cluster: &Cluster) -> String {
+fn first_steps(cluster: &Cluster, dir: &Path) -> String {
     let run = &cluster.run;
-    let endpoints: Vec<_> =
-        run.servers().into_iter().map(|server| cluster.backend.describe(server).http.to_string()).collect();
+    let endpoints: Vec<_> = run.record().servers.values().flatten().map(ToString::to_string).collect();
     let page = endpoints.first().map_or("", String::as_str);
     format!(
         "run     {}\nlook    http://{page}/status\nclients {}\ntry     raftlab put greeting hello\n        \
          raftlab status\n        raftlab load 8 clients for 10s\n        raftlab kill leader\n        \
          raftlab start all\n        raftlab add {}\n        raftlab do --help\n\
          end     raftlab down, or Ctrl-C: then the run is checked",
-        run.dir().display(),
+        dir.display(),
         endpoints.join(","),
         run.next_name(),
     )

@@ -9,7 +9,8 @@ use serde_json::Value;
 
 use super::EXIT_TIMEOUT;
 use super::support::{
-    all_output, check_truncated, fresh_dir, is_running, lab, run_lab, run_patiently, run_script, wait_until,
+    all_output, changes, check_truncated, fresh_dir, is_running, lab, run_lab, run_patiently, run_script,
+    wait_until,
 };
 
 /// Returns whether etcd and strace are installed. If not, says so, although the test passes.
@@ -38,8 +39,11 @@ fn scenarios_run_on_etcd() {
     // `membership` also needs two requests to arrive in order within 20 ms, which a busy machine cannot promise.
     let script = "up 3\nload 4 clients rate 50\nadd n4\nadd n5\nremove follower\nremove leader\n\
                   expect 3 voters within 30s\nexpect a request succeeds within 30s\ndown\n";
-    let evidence = run_script(&home, "members", script, "etcd");
-    assert!(evidence.contains("{n1 n2 n3 n4 n5}: quorum 3 of 5"), "{evidence}");
+    let configurations = run_script(&home, "members", script, "etcd").analysis.configurations;
+    assert!(
+        configurations.iter().any(|configuration| configuration.members.voters.len() == 5),
+        "{configurations:?}"
+    );
     // A slow disk. Debian's version waits for it.
     run_patiently(&home, "lost-write", "etcd");
     let output = run_lab(&home, &["run", "lease", "--on", "etcd"]);
@@ -53,8 +57,8 @@ fn etcd_stops_after_a_failed_write() {
     if can_run() {
         let script = "up 1\nput x 1 as first\nexpect first done within 30s\n\
                       fail-write n1\nput x 2\nexpect n1 down within 30s\ndown\n";
-        let evidence = run_script(&fresh_dir("etcd-fails"), "fails", script, "etcd");
-        assert!(evidence.contains("✔ fail-write n1 (disk_fail): fired once"), "{evidence}");
+        let fired = run_script(&fresh_dir("etcd-fails"), "fails", script, "etcd").record.fired;
+        assert_eq!(fired.expect("the run has ended")[0].fired, 1);
     }
 }
 
@@ -85,8 +89,7 @@ fn etcd_ends_when_its_supervisor_is_killed() {
         let output = run_lab(&home, &["-w", "json", "--dir", "run", "status"]);
         let status: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
         let servers = status["status"]["servers"].as_array().cloned().unwrap_or_default();
-        let is_paused =
-            fs::read_to_string(home.join("run/faults.jsonl")).is_ok_and(|text| text.contains("pause"));
+        let is_paused = changes(&home.join("run")) == 2;
         let pids: Vec<_> = servers.iter().filter_map(|server| server["pid"].as_u64()).collect();
         (is_paused && pids.len() == 3).then_some(pids)
     };

@@ -11,7 +11,7 @@ use crate::support::{Lab, all_output, fresh_dir, run_script};
 const EVERY_LINE: &str = include_str!("every-line.scenario");
 
 fn runs_on_processes(scenario: &Scenario) -> bool {
-    On::Udp.launcher().why_unsupported(scenario, &[]).is_none()
+    On::Udp.launcher().expect("a launcher").why_unsupported(scenario, &[]).is_none()
 }
 
 /// `.ci/all` runs the built-in scenarios on real processes, and the next test runs the other one.
@@ -41,7 +41,7 @@ fn every_verb_and_condition_is_in_a_scenario_for_real_processes() {
 fn every_verb_works_on_real_processes() {
     // Only `fail-write` needs strace.
     let fails = Scenario::parse("test", "up 1\nfail-write n1").expect("a valid scenario");
-    let can_trace = raftlab_lab::cluster::processes::outside::check_machine(&fails).is_ok();
+    let can_trace = raftlab_live::processes::nemesis::check_machine(&fails).is_ok();
     let script = if can_trace { EVERY_LINE.to_string() } else { EVERY_LINE.replace("fail-write", "kill") };
     run_script(&fresh_dir("every-line"), "every-line", &script, "udp");
 }

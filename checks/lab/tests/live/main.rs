@@ -9,12 +9,14 @@ mod verdicts;
 
 use std::fs;
 use std::net::TcpListener;
-use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
+use raftlab_live::directory;
+use raftlab_runner::Record;
+use raftlab_runner::record::fault_windows::{FaultKind, fault_windows};
 use serde_json::Value;
-use support::{FAST, Lab, all_output, fresh_dir, is_running, lab, lines, wait_until};
+use support::{FAST, Lab, all_output, fresh_dir, is_running, lab, wait_until};
 
 /// Time in which servers must end after their supervisor.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -60,38 +62,19 @@ fn a_cluster_recovers_from_faults_and_leaves_a_complete_run() {
     );
     assert!(!cluster.dir.join("control.sock").exists());
 
-    for name in [
-        "run.json",
-        "samples.jsonl",
-        "events.jsonl",
-        "load.jsonl",
-        "metrics.prom",
-        "index.html",
-        "report.json",
-    ] {
+    for name in ["metrics.prom", "index.html", "report.json"] {
         assert!(fs::metadata(cluster.dir.join(name)).is_ok_and(|file| file.len() > 0), "{name}");
     }
-    let faults = cluster.lines("faults.jsonl");
-    let verbs: Vec<_> = faults.iter().map(|fault| fault["verb"].as_str().expect("a verb")).collect();
-    assert_eq!(verbs, ["kill", "start", "link", "heal", "pause"]);
-    assert_eq!(faults[0]["incarnation"], 1);
-    assert_eq!(faults[4]["until_us"].as_u64(), faults[4]["at_us"].as_u64().map(|at| at + 100_000));
-    let run = fs::read_to_string(cluster.dir.join("run.json")).expect("run.json");
-    let run: Value = serde_json::from_str(&run).expect("JSON");
-    assert_eq!((&run["seed"], &run["schema"]), (&7.into(), &"raftlab-run/1".into()));
-    assert!(run["ended_at_us"].as_u64() > run["started_at_us"].as_u64());
-    let history = cluster.lines("history.jsonl");
-    let operations = history.last().expect("a last line")["operations"].as_u64().expect("a count");
-    assert!(operations > 100 && history.len() as u64 == operations + 2, "{operations}");
-    let declared = fs::read_to_string(cluster.dir.join("declared.json")).expect("declared.json");
-    let declared: Value = serde_json::from_str(&declared).expect("JSON");
-    for counter in ["(kill)", "(link_cut)", "(pause)"] {
-        let has_fired = |fault: &Value| {
-            fault["fault"].as_str().is_some_and(|name| name.ends_with(counter))
-                && fault["fired"].as_u64() > Some(0)
-        };
-        assert!(declared.as_array().expect("faults").iter().any(has_fired), "{counter}: {declared}");
-    }
+    let record = directory::load(&cluster.dir).expect("a record");
+    let windows = fault_windows(&record);
+    let kinds: Vec<_> = windows.iter().map(|window| window.kind).collect();
+    assert_eq!(kinds, [FaultKind::Down, FaultKind::Link, FaultKind::Pause]);
+    assert_eq!(
+        (windows[0].change.crashed, windows[2].span.us(), record.changes.len()),
+        (Some(1), 100_000, 5)
+    );
+    assert!(record.setup.seed == 7 && record.history.len() > 100 && !record.monitoring.load.is_empty());
+    assert_eq!(record.fired.iter().flatten().filter(|count| count.fired > 0).count(), 3);
 }
 
 #[test]
@@ -118,9 +101,8 @@ fn a_large_run_that_passed_keeps_its_report_but_not_its_journals() {
     fs::write(cluster.dir.join("padding"), vec![1; 20_000_000]).expect("a file");
     cluster.run_ok(&["down"]);
     assert!(cluster.child.wait().expect("raftlab up ends").success());
-    assert!(!raftlab_lab::report::story(&cluster.dir).expect("the web lab opens it").events.is_empty());
-    assert_eq!(fs::read_dir(cluster.dir.join("journals")).expect("a directory").count(), 0);
-    assert!(!cluster.dir.join("samples.jsonl").exists());
+    assert!(cluster.dir.join("index.html").exists() && !cluster.dir.join("journals").exists());
+    assert!(directory::load(&cluster.dir).expect("a record").is_trimmed());
 }
 
 #[test]
@@ -168,7 +150,7 @@ fn errors_name_the_mistake_and_suggest_a_correction() {
         69,
         "no cluster is running in elsewhere: it is not the directory of a run",
     );
-    check(&["report", "elsewhere"], 65, "elsewhere is not the directory of a complete run");
+    check(&["report", "elsewhere"], 65, "elsewhere is not the directory of a run");
     let taken = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let address = taken.local_addr().expect("an address").to_string();
     check(
@@ -198,8 +180,8 @@ fn errors_name_the_mistake_and_suggest_a_correction() {
     );
 }
 
-/// Runs a scenario with one server. Returns the exit code, the JSON document, and the whole output.
-fn run_scenario(name: &str, scenario: &str) -> (Option<i32>, Value, String) {
+/// Runs a scenario with one server. Returns the exit code, the JSON document, and the record.
+fn run_scenario(name: &str, scenario: &str) -> (Option<i32>, Value, Record) {
     let home = fresh_dir(name);
     fs::create_dir_all(&home).expect("a directory");
     fs::write(home.join("short.scenario"), scenario).expect("a file");
@@ -207,33 +189,23 @@ fn run_scenario(name: &str, scenario: &str) -> (Option<i32>, Value, String) {
     let output = support::run_lab(&home, &args);
     let document =
         serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", all_output(&output)));
-    (output.status.code(), document, all_output(&output))
+    (output.status.code(), document, directory::load(&home.join("run")).expect("a record"))
 }
 
 #[test]
 fn a_failed_expectation_ends_the_scenario_and_shows_the_cluster_state() {
     let scenario = "up 1\nload 1 clients rate 100\nexpect a request succeeds within 5s\nexpect 3 voters within 200ms\nkill n1\n";
-    let (code, document, text) = run_scenario("unexpected", scenario);
-    assert_eq!(
-        (code, &document["exit"], &document["schema"]),
-        (Some(20), &20.into(), &"raftlab-lab/1".into())
-    );
-    let expected = &document["expectations"];
-    assert_eq!((&expected[0]["holds"], &expected[1]["holds"]), (&true.into(), &false.into()));
-    assert_eq!(expected[1]["text"], "expect 3 voters within 200ms");
-    let evidence = expected[1]["evidence"].as_str().expect("evidence");
-    assert!(evidence.contains("n1  leader in term"), "{evidence}");
-    // The fault after the failed expectation is not injected.
-    let dir = Path::new(document["evidence"].as_str().expect("where the evidence is"));
-    assert!(lines(&dir.join("faults.jsonl")).is_empty());
-    assert!(text.contains("✗ NOT within"), "{text}");
+    let (code, document, record) = run_scenario("unexpected", scenario);
+    assert_eq!((code, &document["verdict"]), (Some(20), &"UNEXPECTED".into()));
+    let results: Vec<_> =
+        record.expectations.iter().map(|checked| (checked.holds, checked.details.len())).collect();
+    assert_eq!(results, [(true, 0), (false, 1)]);
+    assert!(record.changes.is_empty(), "the fault after the failed expectation is not injected");
 }
 
 #[test]
 fn a_fault_that_never_fires_fails_the_run() {
     let scenario = "up 1\nload 1 clients for 300ms\nwait 700ms\nslow-disk n1 50ms\ndown\n";
-    let (code, document, text) = run_scenario("silent", scenario);
-    assert_eq!((code, &document["exit"]), (Some(21), &21.into()), "{text}");
-    assert_eq!(document["faults"][0]["name"], "slow-disk n1 50ms (disk_slow)");
-    assert_eq!(document["faults"][0]["fired"], 0);
+    let (code, document, _) = run_scenario("silent", scenario);
+    assert_eq!((code, &document["faults"][0]["fired"]), (Some(15), &0.into()), "{document}");
 }

@@ -7,15 +7,19 @@ use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
-use super::support::{FAST, Lab, all_output, fresh_dir, json, lab, run_lab, verdict_of, wait_until};
+use raftlab_live::directory;
+use raftlab_node::operation::Outcome;
+use raftlab_runner::report::Check;
+use raftlab_runner::{Report, Verdict};
+
+use super::support::{FAST, Lab, all_output, changes, fresh_dir, lab, run_lab, verdict_of, wait_until};
 use super::{etcd, hashicorp};
 
 const PATIENCE: Duration = Duration::from_secs(120);
 
 /// Returns the addresses of a run's servers for clients.
 fn endpoints(run: &Path) -> Vec<String> {
-    let servers = json(&run.join("run.json"))["servers"].as_array().cloned().unwrap_or_default();
-    servers.iter().map(|server| server["http"].as_str().expect("an address").to_string()).collect()
+    directory::load(run).expect("a record").servers.values().flatten().map(ToString::to_string).collect()
 }
 
 /// Sends a request as `curl` does, until one of the servers accepts it.
@@ -58,7 +62,7 @@ fn no_writer_makes_a_correct_cluster_violated() {
     post(&all, "/v1/kv", r#"{"op":"put","key":"a","value":"3"}"#);
     assert_eq!(cluster.run_ok(&["get", "a"]).trim(), "3");
     cluster.run_ok(&["down"]);
-    let page = raftlab_lab::report::story(&cluster.dir).expect("a page");
+    let page = directory::judge(&cluster.dir).expect("a run").stream();
     assert!(page.events.iter().all(|event| event.violation.is_none()));
 }
 
@@ -69,7 +73,7 @@ fn without_journals_a_strange_read_is_undecided() {
         cluster.run_ok(line);
     }
     cluster.run(&["down"]);
-    assert_eq!(verdict_of(&cluster.dir, "linearizability"), "INCOMPLETE");
+    assert_eq!(verdict_of(&cluster.dir, &Check::Linearizability), Verdict::Incomplete);
 }
 
 #[test]
@@ -94,8 +98,8 @@ fn a_stale_read_is_found_whoever_wrote_the_newer_value() {
         post(&all[1..], "/v1/kv", newer);
         assert_eq!(cluster.run_ok(&["get", "a", "to", "n1"]).trim(), "1");
         let down = cluster.run(&["down"]);
-        assert_eq!(down.status.code(), Some(23), "{}", all_output(&down));
-        let page = raftlab_lab::report::story(&cluster.dir).expect("a page");
+        assert_eq!(down.status.code(), Some(12), "{}", all_output(&down));
+        let page = directory::judge(&cluster.dir).expect("a run").stream();
         assert!(page.events.iter().any(|event| event.violation.is_some()));
     }
 }
@@ -112,7 +116,7 @@ fn check_system(on: &str, writes: [(&str, &str); 3]) {
     let (run, arguments) = (home.join("run"), ["run", "own.scenario", "--on", on, "--dir", "run"]);
     let output = std::thread::scope(|scope| {
         scope.spawn(|| {
-            let is_ready = || fs::metadata(run.join("faults.jsonl")).is_ok_and(|file| file.len() > 0);
+            let is_ready = || changes(&run) > 0;
             assert!(wait_until(PATIENCE, is_ready));
             for (path, body) in writes {
                 post(&endpoints(&run), path, body);
@@ -120,12 +124,17 @@ fn check_system(on: &str, writes: [(&str, &str); 3]) {
         });
         run_lab(&home, &arguments)
     });
-    assert_eq!(verdict_of(&run, "linearizability"), "VERIFIED", "{}", all_output(&output));
-    let history = fs::read_to_string(run.join("history.jsonl")).expect("a history");
-    for read in [r#""value":"2""#, r#""value":null"#] {
-        fs::write(run.join("history.jsonl"), history.replace(read, r#""value":"1""#)).expect("a file");
-        run_lab(&home, &["report", "run"]);
-        assert_eq!(verdict_of(&run, "linearizability"), "VIOLATED", "{read}");
+    assert_eq!(verdict_of(&run, &Check::Linearizability), Verdict::Verified, "{}", all_output(&output));
+    for read in [Outcome::Read(Some("2".into())), Outcome::Read(None)] {
+        let mut record = directory::load(&run).expect("a record");
+        let forged = record.history.iter_mut().find(|operation| operation.outcome == read).expect("the read");
+        forged.outcome = Outcome::Read(Some("1".into()));
+        let journals = directory::journals(&run, &record).expect("journals");
+        assert_eq!(
+            Report::new(record, &journals).history.expect("a result").verdict,
+            Verdict::Violated,
+            "{read:?}"
+        );
     }
 }
 

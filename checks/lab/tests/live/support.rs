@@ -8,6 +8,10 @@ use std::sync::mpsc::channel;
 use std::time::{Duration, Instant};
 
 use raftlab_lab::scenario::library;
+use raftlab_live::directory;
+use raftlab_runner::report::Check;
+use raftlab_runner::{Report, Verdict};
+use raftlab_viewer::stream::Kind;
 use serde_json::Value;
 
 /// Server flags with short timeouts, for short tests.
@@ -49,9 +53,9 @@ pub fn run_lab(dir: &Path, args: &[&str]) -> Output {
     output.unwrap_or_else(|_| panic!("{args:?}, process {pid}, does not end")).expect("its output")
 }
 
-/// Runs a built-in scenario on another system, and returns its evidence. Every expectation gets 30 s: the test machine
+/// Runs a built-in scenario on another system, and returns its report. Every expectation gets 30 s: the test machine
 /// may be busy, and elections may need several rounds.
-pub fn run_patiently(home: &Path, name: &str, on: &str) -> String {
+pub fn run_patiently(home: &Path, name: &str, on: &str) -> Report {
     let script = library::find(name).expect("a scenario").to_string().replace("wait 300ms", "wait 900ms");
     let patient = |line: &str| match line.split_once(" within ") {
         Some((expected, _)) => format!("{expected} within 30s\n"),
@@ -61,8 +65,8 @@ pub fn run_patiently(home: &Path, name: &str, on: &str) -> String {
     run_script(home, name, &script.lines().map(patient).collect::<String>(), on)
 }
 
-/// Runs a script on another system, and returns its evidence. The run must succeed.
-pub fn run_script(home: &Path, name: &str, script: &str, on: &str) -> String {
+/// Runs a script on another system, and returns its report. The run must succeed.
+pub fn run_script(home: &Path, name: &str, script: &str, on: &str) -> Report {
     let file = format!("{name}.scenario");
     fs::create_dir_all(home).expect("a directory");
     fs::write(home.join(&file), script).expect("a file");
@@ -70,23 +74,28 @@ pub fn run_script(home: &Path, name: &str, script: &str, on: &str) -> String {
     let flags: &[&str] = if on == "hashicorp" { &["--", "--fast-heartbeats=false"] } else { &[] };
     let output = run_lab(home, &[&["run", &file, "--on", on, "--dir", name], flags].concat());
     assert_eq!(output.status.code(), Some(0), "{name}\n{}", all_output(&output));
-    fs::read_to_string(home.join(name).join("evidence.txt")).expect("evidence")
+    directory::judge(&home.join(name)).expect("a run")
 }
 
 /// Runs `truncated` on another system: a partition, a crash, and what the logs and disks show about them.
 pub fn check_truncated(home: &Path, on: &str) {
-    let evidence = run_patiently(home, "truncated", on);
-    for expected in [
-        "n1 deletes an uncommitted entry: x=lost",
-        "✔ isolate n1 (link_cut): fired",
-        "✔ Log Matching",
-        "✔ committed on a quorum",
-        "✔ linearizability",
-    ] {
-        assert!(evidence.contains(expected), "{expected}\n{evidence}");
+    let report = run_patiently(home, "truncated", on);
+    for check in
+        [Check::Property("Log Matching"), Check::Property("committed on a quorum"), Check::Linearizability]
+    {
+        assert_eq!(
+            report.verdict.of_check(&check).map(|result| result.verdict),
+            Some(Verdict::Verified),
+            "{check}"
+        );
     }
-    let has_lost = |row: &str| evidence.lines().any(|line| line.contains(row) && line.contains("x=lost"));
-    assert!(has_lost("n1 before") && !has_lost("n1 after"), "{evidence}");
+    let events = report.stream().events;
+    let truncated = events.iter().position(|event| event.kind == Kind::Truncate).expect("a truncation");
+    let has_lost = |until: usize| {
+        let state = events[..until].iter().rev().find_map(|event| event.after.get("n1"));
+        state.expect("a state of n1").log.iter().any(|entry| entry.value == "x=lost")
+    };
+    assert!(has_lost(truncated) && !has_lost(events.len()), "{}", report.text());
 }
 
 impl Lab {
@@ -143,11 +152,6 @@ impl Lab {
         let servers = self.status()["servers"].as_array().expect("servers").clone();
         servers.iter().filter_map(|server| server["pid"].as_u64()).collect()
     }
-
-    /// Parses a JSON Lines file of the run.
-    pub fn lines(&self, name: &str) -> Vec<Value> {
-        lines(&self.dir.join(name))
-    }
 }
 
 impl Drop for Lab {
@@ -157,22 +161,14 @@ impl Drop for Lab {
     }
 }
 
-/// Parses a JSON file. Returns `null` if there is none yet.
-pub fn json(path: &Path) -> Value {
-    serde_json::from_slice(&fs::read(path).unwrap_or_default()).unwrap_or_default()
+/// Returns the verdict of one check of a run.
+pub fn verdict_of(run: &Path, check: &Check) -> Verdict {
+    directory::judge(run).expect("a run").verdict.of_check(check).expect("the check has run").verdict
 }
 
-/// Returns the verdict of one check in the report of a run.
-pub fn verdict_of(run: &Path, check: &str) -> Value {
-    let report = json(&run.join("report.json"));
-    let mut checks = report["expectations"].as_array().expect("the checks").iter();
-    checks.find(|own| own["text"] == check).map_or(Value::Null, |own| own["verdict"].clone())
-}
-
-/// Parses a JSON Lines file.
-pub fn lines(path: &Path) -> Vec<Value> {
-    let text = fs::read_to_string(path).expect("a file");
-    text.lines().map(|line| serde_json::from_str(line).expect("a line of JSON")).collect()
+/// Returns the number of faults and other changes so far in a run that may not have started yet.
+pub fn changes(run: &Path) -> usize {
+    directory::load(run).map_or(0, |record| record.changes.len())
 }
 
 /// Returns whether a process is running. A zombie is not.

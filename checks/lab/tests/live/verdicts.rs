@@ -3,9 +3,11 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
-use serde_json::Value;
+use raftlab_live::directory;
+use raftlab_runner::Verdict;
+use raftlab_runner::report::Check;
 
-use super::support::{all_output, fresh_dir, json, run_lab, verdict_of};
+use super::support::{all_output, fresh_dir, run_lab, verdict_of};
 use super::{etcd, hashicorp};
 
 /// Checks that the last line of each script is false on a backend, and that nothing excuses that.
@@ -22,9 +24,9 @@ fn check_nearly_true(on: &str) {
         fs::create_dir_all(&home).expect("a directory");
         fs::write(home.join("own.scenario"), script).expect("a file");
         let output = run_lab(&home, &["run", "own.scenario", "--on", on, "--dir", "run"]);
-        let outcomes = json(&home.join("run/scenario.json"))["expectations"].clone();
-        assert_eq!(outcomes[1]["holds"], false, "{lines}\n{}", all_output(&output));
-        assert_eq!(verdict_of(&home.join("run"), "scenario"), "UNEXPECTED", "{lines}");
+        let outcomes = directory::load(&home.join("run")).expect("a record").expectations;
+        assert!(!outcomes[1].holds, "{lines}\n{}", all_output(&output));
+        assert_eq!(verdict_of(&home.join("run"), &Check::Scenario), Verdict::Unexpected, "{lines}");
     }
 }
 
@@ -49,7 +51,7 @@ fn nearly_true_is_false_on_hashicorp_raft() {
 
 /// Runs a scenario on one etcd server inside a shell script, which runs `then` when etcd is up. Returns the verdict on the
 /// processes.
-fn processes_of_wrapped_etcd(name: &str, then: &str) -> Value {
+fn processes_of_wrapped_etcd(name: &str, then: &str) -> Verdict {
     let home = fresh_dir(name);
     fs::create_dir_all(&home).expect("a directory");
     let program = home.join("etcd");
@@ -63,14 +65,14 @@ fn processes_of_wrapped_etcd(name: &str, then: &str) -> Value {
     fs::write(home.join("own.scenario"), lines).expect("a file");
     let program = program.to_str().expect("a path");
     run_lab(&home, &["run", "own.scenario", "--on", "etcd", "--etcd", program, "--dir", "run"]);
-    verdict_of(&home.join("run"), "processes")
+    verdict_of(&home.join("run"), &Check::Processes)
 }
 
 #[test]
 fn a_server_that_stops_with_an_error_or_by_itself_is_not_excused() {
     if etcd::can_run() {
-        assert_eq!(processes_of_wrapped_etcd("stops-badly", "wait"), "ERROR");
-        let exits = "until [ -s run/faults.jsonl ]; do sleep 0.1; done; kill $!; wait; exit 0";
-        assert_eq!(processes_of_wrapped_etcd("exits", exits), "ERROR");
+        assert_eq!(processes_of_wrapped_etcd("stops-badly", "wait"), Verdict::Error);
+        let exits = "until grep -q injected run/record.jsonl; do sleep 0.1; done; kill $!; wait; exit 0";
+        assert_eq!(processes_of_wrapped_etcd("exits", exits), Verdict::Error);
     }
 }

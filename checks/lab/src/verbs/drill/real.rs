@@ -10,9 +10,9 @@ use raftlab_units::{Failure, exit};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 
-use crate::cluster::recording::SCRAPES;
+use raftlab_runner::recording::SCRAPES;
 use crate::run::files::ScenarioDocument;
-use crate::run::seed::draw_seed;
+use crate::verbs::start::draw_seed;
 use crate::verbs::cli::{DrillArgs, RunArgs, RunOptions};
 use crate::verbs::{run, start};
 

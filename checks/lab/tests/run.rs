@@ -1,6 +1,0 @@
-//! The files of a run.
-
-mod files;
-mod fired;
-mod measured;
-mod narrator;

@@ -1,0 +1,220 @@
+//! The control socket, through which other commands reach a running cluster: a Unix socket in the run's directory.
+//!
+//! A client sends one line of a [scenario](raftlab_scenario), or [`STATUS`], and reads [`Reply`]s as lines of JSON. A load
+//! has a reply for each second; the last reply ends the conversation.
+
+mod server;
+
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, ErrorKind, Write};
+use std::net::SocketAddr;
+use std::os::fd::AsRawFd;
+use std::os::unix::net::UnixStream;
+use std::path::{Path, PathBuf};
+
+use raftlab_core::NodeId;
+use raftlab_node::chaos::FaultCount;
+use raftlab_observe::Second;
+use raftlab_units::{Failure, exit};
+use serde::{Deserialize, Serialize};
+use tokio::net::UnixListener;
+
+pub use self::server::{ControlContext, serve};
+use crate::directory::PAGE;
+use raftlab_runner::{Report, Verdict};
+use raftlab_scenario::Command;
+
+/// Name of the socket in the run's directory.
+pub const SOCKET: &str = "control.sock";
+
+/// The request for the status: the only one that is not a line of a scenario.
+pub const STATUS: &str = "status";
+
+/// Maximum length of a socket's path in bytes.
+const PATH_BYTES_MAX: usize = 107;
+
+/// A reply of the run to a request.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Reply {
+    /// The command was carried out.
+    Done {
+        /// Command, with servers in place of `leader` and `follower`.
+        command: Command,
+        /// Server that `leader` stood for, if the command had that word.
+        leader: Option<NodeId>,
+    },
+    /// Response to `put` or `get`.
+    Response(String),
+    /// Results of a load's clients in one second.
+    Second(Second),
+    /// Results of all seconds of a load, which has ended.
+    Total(Second),
+    /// Status of the cluster.
+    Status(Box<RunStatus>),
+    /// The command failed, at least in part.
+    Refused {
+        /// Exit code.
+        exit: u8,
+        /// Reason, and what to do instead.
+        message: String,
+    },
+    /// Result of the run, which has ended.
+    Ended(Ended),
+}
+
+/// The result of a run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Ended {
+    /// Exit code.
+    pub exit: u8,
+    /// Verdict.
+    pub verdict: Verdict,
+    /// Explanation of the verdict, in one sentence.
+    pub says: String,
+    /// Path of the report.
+    pub report: PathBuf,
+}
+
+impl Ended {
+    /// Returns the result of the run in a directory: its report, or why it failed before it was judged.
+    pub fn new(result: Result<&Report, &Failure>, dir: &Path) -> Ended {
+        match result {
+            Ok(Report { verdict, .. }) => Ended {
+                exit: verdict.verdict.exit(),
+                verdict: verdict.verdict,
+                says: verdict.summary(),
+                report: dir.join(PAGE),
+            },
+            Err(Failure { exit, message }) => {
+                Ended { exit: *exit, verdict: Verdict::Error, says: message.clone(), report: dir.into() }
+            }
+        }
+    }
+
+    /// Returns the verdict, its explanation and the exit code in one line.
+    pub fn line(&self) -> String {
+        self.verdict.line(&self.says, self.exit)
+    }
+}
+
+/// Status of a cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RunStatus {
+    /// Directory of the run.
+    pub dir: PathBuf,
+    /// Status of each server.
+    pub servers: Vec<ServerStatus>,
+    /// Number of the clients' successful operations so far.
+    pub done: u64,
+    /// Injected faults, and how often each took effect.
+    pub declared: Vec<FaultCount>,
+}
+
+/// Status of a server.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServerStatus {
+    /// Name of the server.
+    pub server: String,
+    /// Address for clients.
+    pub http: SocketAddr,
+    /// Process id, if the server is running.
+    pub pid: Option<i32>,
+    /// Role and term, or why they are unknown.
+    pub role: String,
+    /// commitIndex of the server. `None` if it does not answer.
+    pub commit: Option<u64>,
+    /// Descriptions of the faults in force.
+    pub faults: Vec<String>,
+}
+
+/// A connection to a running cluster, for one request.
+#[derive(Debug)]
+pub struct Connection {
+    /// Directory of the run.
+    pub dir: PathBuf,
+    socket: BufReader<UnixStream>,
+}
+
+impl Connection {
+    /// Connects to the cluster that runs in `dir`, or by default to the newest running one in `runs`.
+    ///
+    /// # Errors
+    ///
+    /// If no cluster is running there (exit code 69).
+    pub fn open(dir: Option<&Path>) -> Result<Connection, Failure> {
+        let connect = |dir: &Path| {
+            let socket = BufReader::new(at_socket(dir, UnixStream::connect)?);
+            io::Result::Ok(Connection { dir: dir.into(), socket })
+        };
+        let Some(dir) = dir else {
+            let runs = fs_err::read_dir("runs").into_iter().flatten().flatten();
+            let mut runs: Vec<_> = runs.map(|entry| entry.path()).collect();
+            // Names start with a timestamp, so this sorts by age. `latest` sorts last, but may not be running.
+            runs.sort();
+            let message = "no cluster is running in ./runs: start one with `raftlab up`, or give its directory with --dir";
+            return runs.iter().rev().find_map(|dir| connect(dir).ok()).ok_or_else(|| unreachable(message));
+        };
+        connect(dir).map_err(|error| {
+            let why = match error.kind() {
+                ErrorKind::NotFound => "it is not the directory of a run".to_string(),
+                ErrorKind::ConnectionRefused => "its run has ended".to_string(),
+                _ => error.to_string(),
+            };
+            unreachable(format!("no cluster is running in {}: {why}", dir.display()))
+        })
+    }
+
+    /// Sends a request, and returns its first reply.
+    ///
+    /// # Errors
+    ///
+    /// If the run has ended.
+    pub fn send(&mut self, line: &str) -> Result<Reply, Failure> {
+        // If this fails, so does the read.
+        let _ = writeln!(self.socket.get_mut(), "{}", line.replace('\n', " "));
+        self.receive()
+    }
+
+    /// Returns the next reply.
+    ///
+    /// # Errors
+    ///
+    /// If the run has ended.
+    pub fn receive(&mut self) -> Result<Reply, Failure> {
+        let mut line = String::new();
+        let reply = self.socket.read_line(&mut line).ok().and_then(|_| serde_json::from_str(&line).ok());
+        reply.ok_or_else(|| {
+            unreachable("the run ended before it replied: the command may have been carried out")
+        })
+    }
+}
+
+/// Creates the socket of a run. A socket without a listener is replaced.
+///
+/// # Errors
+///
+/// If another run listens there, or the socket cannot be created.
+pub fn listen(dir: &Path) -> Result<UnixListener, Failure> {
+    if Connection::open(Some(dir)).is_ok() {
+        return Err(Failure::data(format!("{}: a cluster is already running here", dir.display())));
+    }
+    // If an old socket stays, `bind` reports that.
+    let _ = fs_err::remove_file(dir.join(SOCKET));
+    at_socket(dir, UnixListener::bind).map_err(|error| Failure::at(&dir.join(SOCKET), &error))
+}
+
+/// Calls `open` with a path to the socket in `dir`. If the usual path is too long for a socket, this one leads through
+/// `/proc/self/fd`, which works on Linux.
+fn at_socket<T>(dir: &Path, open: impl FnOnce(PathBuf) -> io::Result<T>) -> io::Result<T> {
+    let path = dir.join(SOCKET);
+    if path.as_os_str().len() <= PATH_BYTES_MAX {
+        return open(path);
+    }
+    let dir = File::open(dir)?;
+    open(format!("/proc/self/fd/{}/{SOCKET}", dir.as_raw_fd()).into())
+}
+
+fn unreachable(message: impl Into<String>) -> Failure {
+    Failure { exit: exit::UNREACHABLE, message: message.into() }
+}

@@ -1,0 +1,15 @@
+//! Runs on real processes of this machine: raftlab's own servers, etcd, or a server on hashicorp/raft. Also the
+//! directory in which any run is saved.
+//!
+//! | module | contents |
+//! |---|---|
+//! | [`supervise`] | a run from its start to its report |
+//! | [`processes`] | the [`Backend`](raftlab_runner::backend::Backend) on processes, and each system |
+//! | [`control`] | the socket through which other commands reach a run |
+//! | [`directory`] | the files of a run |
+
+pub mod clock;
+pub mod control;
+pub mod directory;
+pub mod processes;
+pub mod supervise;

@@ -1,0 +1,117 @@
+//! Clients of real servers, which work in this process.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use raftlab_client::client::{Failure as RequestFailure, Options};
+use raftlab_client::load::{self, Limits, Running, Target};
+use raftlab_core::NodeId;
+use raftlab_units::Failure;
+
+use super::Processes;
+use super::system::System;
+use raftlab_judge::history::{Action, Operation, Outcome};
+use raftlab_runner::backend::{Answer, Request};
+use raftlab_runner::recording::{REQUEST_TIMEOUT, Tally};
+use raftlab_scenario::Load;
+
+/// Time that a client waits for one server's response before it tries the next server.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(700);
+
+/// Timeout of a membership change.
+pub const CHANGE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Returns the options of clients.
+pub fn options(in_session: bool, seed: u64) -> Options {
+    let (timeout, attempt_timeout) = (REQUEST_TIMEOUT, ATTEMPT_TIMEOUT);
+    Options { timeout, attempt_timeout, in_session, seed, ..Options::default() }
+}
+
+/// Creates a client that sends its requests to the leader, or only to the server `to`.
+pub fn client<S: System>(
+    processes: &Processes<S>,
+    to: Option<NodeId>,
+    in_session: bool,
+    is_write: bool,
+) -> Result<S::Client, Failure> {
+    let endpoints = match to {
+        Some(server) => vec![processes.server(server)?.http],
+        None => processes.endpoints(),
+    };
+    // A write without a session cannot be repeated, so giving up early would only make its outcome unknown.
+    let is_final = processes.is_foreign() && is_write && !(in_session && S::HAS_SESSIONS);
+    let waits = is_final || processes.endpoints().len() == 1;
+    let attempt_timeout = if waits { REQUEST_TIMEOUT } else { ATTEMPT_TIMEOUT };
+    S::client(&endpoints, Options { attempt_timeout, ..options(in_session, 0) })
+}
+
+/// Sends a request from a new client, and records the outcome when it is known.
+pub fn submit<S: System>(processes: &Processes<S>, name: &str, request: Request) -> Result<(), Failure> {
+    let to = match &request {
+        Request::Operation { to, .. } => *to,
+        Request::Change(_) => None,
+    };
+    let is_write = !matches!(request, Request::Operation { action: Action::Get, .. });
+    // A request to one server is not repeated: it may have been executed.
+    let mut client = client(processes, to, to.is_none(), is_write)?;
+    let number = processes.run.begin_request(name, &request);
+    let processes = processes.clone();
+    tokio::spawn(async move {
+        let answer = match &request {
+            Request::Operation { key, action, .. } => load::outcome(client.operate(key, action).await),
+            Request::Change(proposal) => S::change(&processes, *proposal).await,
+        };
+        processes.run.end_request(number, processes.run.now(), answer);
+    });
+    Ok(())
+}
+
+/// Starts the clients of a load.
+pub fn start<S: System>(processes: &Processes<S>, load: &Load) -> Result<(), Failure> {
+    processes.stops_clients.send_replace(false);
+    let (run, tally) = (Arc::clone(&processes.run), Arc::<Mutex<Tally>>::default());
+    let plan = run.plan(load);
+    let connect = |id| S::client(&processes.endpoints(), options(true, plan.seed.wrapping_add(id)));
+    let counted = Arc::clone(&tally);
+    let record = move |operation: &Operation| {
+        counted.lock().count(operation);
+        run.add_operation(operation.clone());
+    };
+    let running = load::start(&plan, Limits { duration: load.lasts, ..Limits::default() }, connect, record)?;
+    let (supervised, run) =
+        (tokio::spawn(supervise(processes.clone(), running, tally)), Arc::clone(&processes.run));
+    tokio::spawn(async move {
+        // End the load even after a panic of a client: otherwise the run would wait for it forever.
+        let _ = supervised.await;
+        run.end_load();
+    });
+    Ok(())
+}
+
+/// Records the counts of a load once a second until its clients have ended, and stops them on request.
+async fn supervise<S: System>(processes: Processes<S>, mut running: Running, tally: Arc<Mutex<Tally>>) {
+    let (run, mut stops) = (&processes.run, processes.stops_clients.subscribe());
+    let second = || std::mem::take(&mut *tally.lock()).second(run.now());
+    let mut seconds = tokio::time::interval(Duration::from_secs(1));
+    seconds.tick().await;
+    loop {
+        if *stops.borrow_and_update() {
+            running.stop();
+        }
+        tokio::select! {
+            _ = seconds.tick() => run.add_second(second()),
+            _ = stops.changed() => {}
+            _ = running.wait() => break,
+        }
+    }
+    let last = second();
+    if !last.is_empty() {
+        run.add_second(last);
+    }
+}
+
+/// Returns the outcome of a write.
+pub fn written(written: Result<(), RequestFailure>) -> Answer {
+    load::outcome(written.map(|()| Outcome::Done))
+}

@@ -1,0 +1,131 @@
+//! Logs of stopped servers: moved to another directory, repaired, or damaged.
+
+use std::ffi::OsStr;
+use std::hash::{BuildHasher, Hasher, RandomState};
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+
+use fs_err as fs;
+use raftlab_node::disk::{Directory, LOCK, PROFILE};
+use raftlab_units::Failure;
+
+use raftlab_scenario::DataFault;
+
+/// Moves the log of a stopped server to an empty directory, by default `log-2` in `data_dir`. Returns the new
+/// directory. The injected faults stay behind, so the new disk has none.
+///
+/// # Errors
+///
+/// If the directory is not empty, or a file cannot be moved.
+pub fn move_log(from: &Path, data_dir: &Path, to: Option<&Path>) -> Result<PathBuf, Failure> {
+    let to = match to {
+        Some(to) => std::path::absolute(to)?,
+        None => beside(data_dir),
+    };
+    if fs::read_dir(&to).is_ok_and(|mut files| files.next().is_some()) {
+        let message = format!("{} is not empty: a log needs a directory of its own", to.display());
+        return Err(Failure::data(message));
+    }
+    move_files(from, &to)?;
+    Ok(to)
+}
+
+/// Removes the faults of a stopped server's disk.
+///
+/// # Errors
+///
+/// If the file with the faults cannot be removed.
+pub fn heal(log: &Path) -> Result<(), Failure> {
+    let profile = log.join(PROFILE);
+    match fs::remove_file(&profile) {
+        Err(error) if error.kind() != ErrorKind::NotFound => Err(Failure::at(&profile, &error)),
+        _ => Ok(()),
+    }
+}
+
+/// Damages, copies or replaces the data of a stopped server. Returns the place of the damage, if it has one.
+///
+/// # Errors
+///
+/// If there is no log or no copy, or a file cannot be read or written.
+pub fn inject(fault: DataFault, data_dir: &Path, log: &Path) -> Result<Option<String>, Failure> {
+    let failed = |error: io::Error| Failure::at(log, &error);
+    let copy = data_dir.with_extension("copy");
+    match fault {
+        DataFault::Rot(damage) => {
+            let random = usize::try_from(RandomState::new().build_hasher().finish()).unwrap_or(0);
+            let place =
+                Directory::open_to_read(log).and_then(|log| damage.inject(&log, random)).map_err(failed)?;
+            let (file, at) =
+                place.ok_or_else(|| Failure::data(format!("{} has no log yet", log.display())))?;
+            return Ok(Some(format!("{file}, byte {at}")));
+        }
+        DataFault::Wipe => empty(log).and_then(|()| empty(data_dir)),
+        DataFault::Copy => replace_files(log, &copy),
+        DataFault::Restore if copy.is_dir() => replace_files(&copy, log),
+        DataFault::Restore => return Err(Failure::data("there is no copy: `copy-disk` first")),
+    }
+    .map_err(failed)?;
+    Ok(None)
+}
+
+/// Leaves an empty directory at this path.
+fn empty(dir: &Path) -> io::Result<()> {
+    if dir.exists() {
+        fs::remove_dir_all(dir)?;
+    }
+    fs::create_dir_all(dir)
+}
+
+/// Replaces the files in `to` with copies of those in `from`.
+fn replace_files(from: &Path, to: &Path) -> io::Result<()> {
+    let files = fs::read_dir(from)?.collect::<io::Result<Vec<_>>>()?;
+    empty(to)?;
+    files.iter().try_for_each(|file| fs::copy(file.path(), to.join(file.file_name())).map(drop))
+}
+
+/// Flips the lowest bit of the middle one of the bytes that are not 0, in the log of another system. Damage at the end
+/// would pass for an interrupted write. Returns the file and the offset, or `None` if there is no such byte.
+///
+/// # Errors
+///
+/// If the file cannot be read or written.
+pub fn flip_bit(path: &Path) -> Result<Option<String>, Failure> {
+    let failed = |error: io::Error| Failure::at(path, &error);
+    let mut bytes = fs::read(path).map_err(failed)?;
+    let used: Vec<_> = (0..bytes.len()).filter(|at| bytes[*at] != 0).collect();
+    let Some(&at) = used.get(used.len() / 2) else { return Ok(None) };
+    bytes[at] ^= 1;
+    fs::write(path, bytes).map_err(failed)?;
+    Ok(Some(format!("{}, byte {at}", path.file_name().unwrap_or_default().display())))
+}
+
+/// Returns `log-2` in a server's directory, or the next name that does not exist.
+fn beside(data_dir: &Path) -> PathBuf {
+    let names = (2..).map(|number: u32| data_dir.join(format!("log-{number}")));
+    names.into_iter().find(|path| !path.exists()).unwrap_or_else(|| data_dir.join("log-2"))
+}
+
+/// Moves the files of a log, except its lock and the injected faults of its disk.
+fn move_files(from: &Path, to: &Path) -> Result<(), Failure> {
+    let failed = |path: &Path| {
+        let path = path.to_path_buf();
+        move |error: io::Error| Failure::at(&path, &error)
+    };
+    fs::create_dir_all(to).map_err(failed(to))?;
+    let files = fs::read_dir(from).and_then(Iterator::collect::<io::Result<Vec<_>>>).map_err(failed(from))?;
+    let stays = |name: &OsStr| name == LOCK || name == PROFILE;
+    // The new directory can be inside the old one.
+    for file in files.iter().filter(|file| !stays(&file.file_name()) && file.path() != to) {
+        let there = to.join(file.file_name());
+        match fs::rename(file.path(), &there) {
+            Err(error) if error.kind() == ErrorKind::CrossesDevices => {
+                fs::copy(file.path(), &there).map_err(failed(&there))?;
+                fs::File::open(&there).and_then(|copy| copy.sync_all()).map_err(failed(&there))?;
+                fs::remove_file(file.path()).map_err(failed(&file.path()))?;
+            }
+            moved => moved.map_err(failed(&there))?,
+        }
+    }
+    fs::File::open(to).and_then(|to| to.sync_all()).map_err(failed(to))
+}

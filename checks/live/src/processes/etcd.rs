@@ -1,0 +1,458 @@
+//! etcd: its arguments, its status, and its membership changes.
+
+mod client;
+mod flags;
+mod log;
+mod wal;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::os::unix::process::ExitStatusExt;
+use std::path::PathBuf;
+use std::process::{Command, ExitStatus};
+use std::time::Duration;
+
+use fs_err as fs;
+use parking_lot::Mutex;
+use raftlab_client::client::{Failure as RequestFailure, HttpRequest, Options, Server as Connection};
+use raftlab_core::{Membership, NodeId, Voters};
+use raftlab_judge::history::Outcome;
+use raftlab_node::api::{Member, Members, PeerStatus, Standing, StatusDocument};
+use raftlab_node::event::{Event, EventKind};
+use raftlab_node::peers::server_name;
+use raftlab_node::role::Role;
+use raftlab_observe::metrics::{self, Labels};
+use raftlab_units::Failure;
+use raftlab_units::micros;
+use rustix::process::Signal;
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+pub use self::client::EtcdClient;
+use self::client::read_error;
+pub use self::flags::{PROGRAM, pairs, program};
+use self::log::LogReader;
+use super::clients::{CHANGE_TIMEOUT, options, written};
+use super::system::System;
+use super::{LOOKS_EVERY, Processes, Server, follow, nemesis, parent_death};
+use crate::clock::Moment;
+use crate::directory::JOURNALS;
+use raftlab_observe::EventLine;
+use raftlab_runner::Journals;
+use raftlab_runner::backend::Answer;
+use raftlab_runner::record::Fact;
+use raftlab_runner::record::disk_log::Logs;
+use raftlab_scenario::{Expected, Proposal, Scenario};
+
+/// Time in which a server notices that the others have stopped.
+const NOTICES_WITHIN: Duration = Duration::from_millis(300);
+
+/// The etcd executable, and what its servers have reported.
+#[derive(Debug)]
+pub struct Etcd {
+    program: String,
+    version: String,
+    /// Output of `--help`.
+    help: String,
+    /// Names of the members, by their ids in hexadecimal.
+    names: Mutex<BTreeMap<String, NodeId>>,
+    /// Members according to the last server that listed them.
+    members: Mutex<Members>,
+    /// Members that each server has listed.
+    listed: Mutex<BTreeMap<NodeId, Membership>>,
+    syncs: Mutex<BTreeMap<NodeId, Syncs>>,
+    /// Servers that were not added, because another change was in progress.
+    refused: Mutex<BTreeSet<NodeId>>,
+}
+
+/// Latencies of a server's latest fsyncs.
+#[derive(Clone, Debug, Default)]
+struct Syncs {
+    p50_us: u64,
+    p99_us: u64,
+    /// Cumulative histogram: each upper bound in microseconds, with the number of fsyncs that took at most that long.
+    buckets: Vec<(u64, f64)>,
+}
+
+/// The fields of etcd's `/debug/vars` that the lab reads.
+#[derive(Deserialize)]
+struct Variables {
+    #[serde(rename = "raft.status")]
+    raft: RaftStatus,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct RaftStatus {
+    term: u64,
+    commit: u64,
+    applied: u64,
+    lead: String,
+    raft_state: String,
+    progress: BTreeMap<String, Progress>,
+}
+
+#[derive(Deserialize)]
+struct Progress {
+    #[serde(rename = "match")]
+    matched: u64,
+}
+
+#[derive(Deserialize)]
+struct MemberList {
+    #[serde(default)]
+    members: Vec<EtcdMember>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct EtcdMember {
+    #[serde(rename = "ID")]
+    id: String,
+    #[serde(rename = "peerURLs", default)]
+    peer_urls: Vec<String>,
+    #[serde(default)]
+    is_learner: bool,
+}
+
+impl System for Etcd {
+    type Client = EtcdClient;
+
+    const NAME: &'static str = "etcd";
+
+    const LOG_DIR: &'static str = "member/wal";
+
+    const HAS_SESSIONS: bool = false;
+
+    const ADDS_BEFORE_START: bool = true;
+
+    fn new(flags: &[String]) -> Result<Etcd, Failure> {
+        let program = program(flags);
+        let output = |argument: &str| {
+            let output = Command::new(&program).arg(argument).output().map_err(|error| {
+                let get = "install it with `apt-get install etcd-server`, or choose a file with --etcd PATH";
+                Failure::data(format!("cannot run {program} ({error}): {get}"))
+            })?;
+            let text = [output.stdout, output.stderr].concat();
+            Ok::<_, Failure>(String::from_utf8_lossy(&text).into_owned())
+        };
+        let (version, help) = (output("--version")?, output("--help")?);
+        let version = version.lines().find_map(|line| line.strip_prefix("etcd Version: "));
+        let version = version.ok_or_else(|| Failure::data(format!("{program} is not etcd")))?;
+        Ok(Etcd {
+            version: format!("etcd {version}"),
+            help,
+            program,
+            names: Mutex::default(),
+            members: Mutex::new(Members { quorum: 0, tolerates: 0, members: Vec::new() }),
+            listed: Mutex::default(),
+            syncs: Mutex::default(),
+            refused: Mutex::default(),
+        })
+    }
+
+    fn why_unsupported(scenario: &Scenario, _: &[String]) -> Option<String> {
+        nemesis::why_unsupported(scenario, "etcd")
+    }
+
+    fn version(&self) -> Option<String> {
+        Some(self.version.clone())
+    }
+
+    fn explain(processes: &Processes<Etcd>, expected: &Expected) -> Option<String> {
+        let are_all_slow =
+            processes.run.servers().into_iter().all(|name| processes.nemesis.is_disk_slow(name));
+        let why = "the leader can stay: the election timer of an etcd follower stands still while it waits for its own disk";
+        (matches!(expected, Expected::LeaderChanges(_)) && are_all_slow).then(|| why.into())
+    }
+
+    fn arguments(processes: &Processes<Etcd>, name: NodeId, server: &Server) -> Result<Vec<String>, Failure> {
+        let servers = processes.servers().clone();
+        let members = servers.iter().filter(|(other, _)| server.knows.contains(other) || **other == name);
+        let members: Vec<_> = members.map(|(name, server)| format!("{name}={}", url(server.peer))).collect();
+        let config = json!({
+            "name": name.to_string(),
+            "data-dir": server.data_dir,
+            "wal-dir": server.wal_dir,
+            "listen-peer-urls": url(server.listens),
+            "initial-advertise-peer-urls": url(server.peer),
+            "listen-client-urls": url(server.http),
+            "advertise-client-urls": url(server.http),
+            "initial-cluster": members.join(","),
+            "initial-cluster-state": if server.is_initial_voter { "new" } else { "existing" },
+            "initial-cluster-token": processes.token,
+            // The JSON gateway is on by default only if etcd starts without a configuration file.
+            "enable-grpc-gateway": true,
+            "logger": "zap",
+            "log-outputs": ["stderr"],
+            // Scenarios change the membership while a server is down, which etcd refuses by default.
+            "strict-reconfig-check": false,
+        });
+        let Value::Object(mut config) = config else { return Err(Failure::internal("not an object")) };
+        config.extend(flags::translate(&processes.flags.lock()).0);
+        let path = processes.dir.join(format!("{name}.yaml"));
+        fs::write(&path, format!("{:#}\n", Value::Object(config)))?;
+        let mut arguments = parent_death::arguments(&processes.system.program);
+        arguments.extend(["--config-file".into(), path.display().to_string()]);
+        Ok(arguments)
+    }
+
+    fn files(server: &Server) -> Vec<PathBuf> {
+        let files = fs::read_dir(server.log_dir(Etcd::LOG_DIR)).into_iter().flatten().flatten();
+        let logs =
+            files.map(|file| file.path()).filter(|path| path.extension().is_some_and(|own| own == "wal"));
+        logs.max().into_iter().chain([server.data_dir.join("member/snap/db")]).collect()
+    }
+
+    fn check_flags(processes: &Processes<Etcd>, flags: &[String]) -> Result<(), Failure> {
+        let Etcd { help, version, .. } = &processes.system;
+        let (settings, notes) = flags::translate(flags);
+        let is_known = |name: &String| name == flags::CATCH_UP || help.contains(&format!("--{name} "));
+        if let Some(name) = settings.keys().find(|name| !is_known(name)) {
+            return Err(Failure::usage(format!(
+                "`--{name}` is neither a flag of `lab node` nor of {version}"
+            )));
+        }
+        for note in notes {
+            processes.run.add(Fact::Note(format!("· {note}")));
+        }
+        Ok(())
+    }
+
+    fn is_orderly(status: ExitStatus) -> bool {
+        // After a clean shutdown, etcd sends SIGTERM to itself again, so that exit status is orderly too.
+        status.success() || status.signal() == Some(Signal::TERM.as_raw())
+    }
+
+    async fn status(
+        processes: &Processes<Etcd>,
+        name: NodeId,
+        connection: &mut Connection,
+    ) -> Option<StatusDocument> {
+        let variables = connection.request(&HttpRequest::get("/debug/vars")).await.ok()?;
+        let now = Moment::now();
+        let Variables { raft } = serde_json::from_slice(&variables).ok()?;
+        if raft.term == 0 {
+            // A server that is stopping shows only zeros.
+            return None;
+        }
+        let request = HttpRequest::post("/v3/cluster/member/list", &json!({}));
+        let answer = connection.request(&request).await.ok();
+        let names = processes.system.names.lock().clone();
+        let role = match raft.raft_state.as_str() {
+            "StateLeader" => Role::Leader,
+            "StateCandidate" => Role::Candidate,
+            "StatePreCandidate" => Role::PreCandidate,
+            _ => Role::Follower,
+        };
+        // A follower does not report its last index, so its commit index is used instead.
+        let last = raft.progress.values().map(|own| own.matched).max().unwrap_or(0).max(raft.commit);
+        let peers = raft.progress.iter().filter_map(|(id, own)| Some((*names.get(id)?, own.matched)));
+        let peer = |(peer, matched): (NodeId, u64)| PeerStatus {
+            server: peer.to_string(),
+            matched,
+            lag: last - matched,
+            heard_ms_ago: processes.nemesis.heard_ms_ago(name, peer),
+            round_trip_us: None,
+        };
+        let members = if let Some(answer) = answer {
+            let members = members_of(processes, &serde_json::from_slice::<MemberList>(&answer).ok()?.members);
+            report_members(processes, (name, raft.term, now), &members);
+            processes.system.members.lock().clone_from(&members);
+            members
+        } else {
+            // A learner does not list the members.
+            let members = processes.system.members.lock().clone();
+            let own = members.members.iter().find(|own| own.server == name.to_string())?;
+            (own.standing == Standing::Learner).then_some(members)?
+        };
+        let Syncs { p50_us: fsync_p50_us, p99_us: fsync_p99_us, .. } =
+            processes.system.syncs.lock().get(&name).cloned().unwrap_or_default();
+        let started_us = processes.process_of(name).map_or(now.at_us, |process| process.started_us);
+        Some(StatusDocument {
+            server: name.to_string(),
+            cluster: processes.token.clone(),
+            version: processes.system.version.clone(),
+            pid: 0,
+            uptime_ms: now.at_us.saturating_sub(started_us) / 1000,
+            role,
+            term: raft.term,
+            leader: names.get(&raft.lead).map(ToString::to_string),
+            commit: raft.commit,
+            applied: raft.applied,
+            last,
+            base: 0,
+            members,
+            waiting: 0,
+            keys: 0,
+            read_mode: "index".into(),
+            fsync_p50_us,
+            fsync_p99_us,
+            peers: peers.filter(|(peer, _)| *peer != name).map(peer).collect(),
+        })
+    }
+
+    async fn follow(processes: Processes<Etcd>, name: NodeId) {
+        let mut reader = LogReader::new(name);
+        follow::read_log(&processes, name, |line| reader.read(line, &processes)).await;
+    }
+
+    fn journals(processes: &Processes<Etcd>) -> Result<Journals, Failure> {
+        let (dir, names, mut logs) =
+            (processes.dir.join(JOURNALS), processes.system.names.lock().clone(), Logs::new());
+        fs::create_dir_all(&dir)?;
+        let name = |id: u64| names.get(&format!("{id:x}")).map(ToString::to_string);
+        for (server, files) in processes.servers().iter().filter(|(_, server)| server.incarnation.is_some()) {
+            let writes = wal::read(&files.log_dir(Etcd::LOG_DIR), &name)?;
+            let lines = writes.iter().map(|write| json!(write).to_string() + "\n");
+            fs::write(dir.join(format!("{server}.jsonl")), lines.collect::<String>())?;
+            logs.insert(server.to_string(), writes);
+        }
+        Ok(Journals::Disks(logs))
+    }
+
+    fn cannot_measure(processes: &Processes<Etcd>) -> Option<String> {
+        let (_, notes) = flags::translate(&processes.flags.lock());
+        notes.into_iter().find(|note| note.starts_with("--read-mode"))
+    }
+
+    fn client(endpoints: &[SocketAddr], options: Options) -> Result<EtcdClient, Failure> {
+        EtcdClient::new(endpoints, Options { in_session: false, read_error, ..options })
+    }
+
+    async fn read(processes: &Processes<Etcd>, name: NodeId, key: &str) -> Option<Option<String>> {
+        let mut client = Etcd::client(&[processes.server(name).ok()?.http], options(false, 0)).ok()?;
+        client.get(key, true).await.ok()
+    }
+
+    async fn change(processes: &Processes<Etcd>, proposal: Proposal) -> Answer {
+        let options = Options { timeout: CHANGE_TIMEOUT, ..options(false, 0) };
+        let mut client = match Etcd::client(&processes.endpoints(), options) {
+            Ok(client) => client,
+            Err(failure) => return (Outcome::Failed, Some(failure.message)),
+        };
+        // A leader that ignores a request does not answer it, but its log says so.
+        let refused = async {
+            let Proposal::Add(server) = proposal else { return std::future::pending().await };
+            while !processes.system.refused.lock().remove(&server) {
+                tokio::time::sleep(LOOKS_EVERY).await;
+            }
+        };
+        tokio::select! {
+            changed = change(processes, &mut client, proposal) => written(changed),
+            () = refused => (Outcome::Failed, Some("another change is in progress".into())),
+        }
+    }
+
+    async fn release(processes: &Processes<Etcd>, server: NodeId) {
+        nemesis::release_all(processes, server).await;
+        let is_ending = *processes.stops_monitoring.borrow();
+        let servers = processes.servers().clone();
+        let others = servers.into_iter().filter(|(name, _)| *name != server);
+        let others: Vec<_> = others.filter_map(|(_, other)| other.incarnation).collect();
+        // Stop the leader last: it would try to transfer leadership, and wait for servers that are stopping.
+        if is_ending && processes.leader.lock().1 == Some(server) {
+            for other in &others {
+                other.ended().await;
+            }
+        }
+        if !others.is_empty() && others.iter().all(|other| other.exit_status().is_some()) {
+            tokio::time::sleep(NOTICES_WITHIN).await;
+        }
+    }
+
+    fn count_faults(processes: &Processes<Etcd>, server: NodeId, page: Option<&str>) {
+        nemesis::count_faults(processes, server);
+        if let Some(page) = page {
+            processes.system.syncs.lock().entry(server).or_default().update(page);
+        }
+    }
+}
+
+impl Syncs {
+    /// Derives the latencies since the last update from a server's metrics.
+    fn update(&mut self, page: &str) {
+        let bucket = |(labels, count): (Labels<'_>, f64)| {
+            let seconds = labels.get("le")?.parse().ok().filter(|bound: &f64| bound.is_finite())?;
+            Some((micros(Duration::from_secs_f64(seconds)), count))
+        };
+        let buckets = metrics::values(page, "etcd_disk_wal_fsync_duration_seconds_bucket").filter_map(bucket);
+        let buckets: Vec<_> = buckets.collect();
+        let before = |at: usize| self.buckets.get(at).map_or(0.0, |(_, count)| *count);
+        let new: Vec<_> =
+            buckets.iter().enumerate().map(|(at, (bound, all))| (*bound, all - before(at))).collect();
+        let count = new.last().map_or(0.0, |(_, count)| *count);
+        let bound =
+            |share: f64| new.iter().find(|(_, below)| *below >= count * share).map(|(bound, _)| *bound);
+        if count > 0.0 {
+            (self.p50_us, self.p99_us) = (bound(0.5).unwrap_or(0), bound(0.99).unwrap_or(0));
+        }
+        self.buckets = buckets;
+    }
+}
+
+impl EtcdMember {
+    /// Returns the name of the server with this member's address. A new member has no name yet.
+    fn name(&self, processes: &Processes<Etcd>) -> Option<NodeId> {
+        let servers = processes.servers();
+        let mut own = servers.iter().filter(|(_, server)| self.peer_urls.contains(&url(server.peer)));
+        own.next().map(|(name, _)| *name)
+    }
+}
+
+fn url(address: SocketAddr) -> String {
+    format!("http://{address}")
+}
+
+fn members_of(processes: &Processes<Etcd>, members: &[EtcdMember]) -> Members {
+    let member = |own: &EtcdMember| {
+        let standing = if own.is_learner { Standing::Learner } else { Standing::Voter };
+        let server = own.name(processes)?.to_string();
+        Some(Member { server, standing, peer: None, http: None })
+    };
+    let mut members: Vec<_> = members.iter().filter_map(member).collect();
+    members.sort_by(|one, other| one.server.cmp(&other.server));
+    let voters = members.iter().filter(|member| member.standing == Standing::Voter).count();
+    let quorum = voters / 2 + 1;
+    Members { quorum, tolerates: voters.saturating_sub(quorum), members }
+}
+
+/// Records the members that a server knows, if they have changed.
+fn report_members(processes: &Processes<Etcd>, (name, term, now): (NodeId, u64, Moment), members: &Members) {
+    let of = |standing: Standing| {
+        let members = members.members.iter().filter(move |member| member.standing == standing);
+        members.filter_map(|member| server_name(&member.server).ok())
+    };
+    let members = Membership::of(Voters::new(of(Standing::Voter))).with_learners(of(Standing::Learner));
+    if processes.system.listed.lock().insert(name, members.clone()).as_ref() != Some(&members) {
+        let kind = EventKind::Members { members, since: None };
+        let event = Event { unix_us: now.unix_us, server: name.to_string(), term, kind };
+        processes.run.add(Fact::Event(EventLine { at_us: now.at_us, event }));
+    }
+}
+
+/// Changes the membership, or transfers leadership.
+async fn change(
+    processes: &Processes<Etcd>,
+    client: &mut EtcdClient,
+    proposal: Proposal,
+) -> Result<(), RequestFailure> {
+    let (Proposal::Add(name) | Proposal::Promote(name) | Proposal::Remove(name) | Proposal::MoveLeader(name)) =
+        proposal;
+    let servers = processes.servers().clone();
+    let peer = servers.get(&name).map(|server| url(server.peer));
+    let list = match proposal {
+        // Skip the member list: adding needs no id, and the extra request would let a later change overtake this one.
+        Proposal::Add(_) => MemberList { members: Vec::new() },
+        _ => client.send("/v3/cluster/member/list", &json!({}), false).await?,
+    };
+    let id = list.members.into_iter().find(|own| own.peer_urls.iter().any(|own| Some(own) == peer.as_ref()));
+    let id = id.map(|own| own.id);
+    let (path, body) = match proposal {
+        Proposal::Add(_) => ("/v3/cluster/member/add", json!({"peerURLs": [peer], "isLearner": true})),
+        Proposal::Promote(_) => ("/v3/cluster/member/promote", json!({"ID": id})),
+        Proposal::Remove(_) => ("/v3/cluster/member/remove", json!({"ID": id})),
+        Proposal::MoveLeader(_) => ("/v3/maintenance/transfer-leadership", json!({"targetID": id})),
+    };
+    client.send::<serde_json::Value>(path, &body, true).await.map(drop)
+}

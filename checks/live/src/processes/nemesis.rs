@@ -1,0 +1,230 @@
+//! Faults of servers that cannot inject them themselves: signals, a proxy between the servers, and `strace`.
+
+mod disk;
+mod proxy;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use raftlab_core::NodeId;
+use raftlab_node::chaos::{Delivery, Direction, DiskFault, Fault as Counter, FaultCounters, Links};
+use raftlab_node::wal::Damage;
+use raftlab_units::Failure;
+use raftlab_units::micros;
+use rustix::process::Signal;
+
+use self::disk::Tracer;
+pub use self::proxy::{listen, source};
+use super::Processes;
+use super::system::System;
+use raftlab_scenario::{Command, DataFault, Fault, Injection, Scenario};
+
+/// Time after which TCP sends a lost segment again. This is the minimum on Linux.
+const RETRANSMITS_AFTER: Duration = Duration::from_millis(200);
+
+/// The fault injectors of all servers, which work from outside the servers' processes.
+#[derive(Debug, Default)]
+pub struct Nemesis(Mutex<BTreeMap<NodeId, Arc<Injector>>>);
+
+/// Injects faults into one server.
+#[derive(Debug)]
+struct Injector {
+    /// Faults of the messages that the server sends.
+    links: Links,
+    fired: FaultCounters,
+    /// For each other server, the time at which it sent the last bytes that arrived here.
+    heard: Mutex<BTreeMap<NodeId, Instant>>,
+    disk: Mutex<DiskFault>,
+    tracer: tokio::sync::Mutex<Option<Tracer>>,
+}
+
+impl Nemesis {
+    fn of(&self, server: NodeId) -> Arc<Injector> {
+        let new = || {
+            Arc::new(Injector {
+                links: Links::new(server.0),
+                fired: FaultCounters::default(),
+                heard: Mutex::default(),
+                disk: Mutex::default(),
+                tracer: tokio::sync::Mutex::default(),
+            })
+        };
+        Arc::clone(self.0.lock().entry(server).or_insert_with(new))
+    }
+
+    /// Removes the faults of all links.
+    pub fn heal_links(&self) {
+        self.0.lock().values().for_each(|injector| injector.links.heal());
+    }
+
+    /// Forgets the fault of a server's disk, so that it is not injected again.
+    pub fn heal_disk(&self, server: NodeId) {
+        *self.of(server).disk.lock() = DiskFault::default();
+    }
+
+    /// Returns whether the disk of a server is slow or stalled.
+    pub fn is_disk_slow(&self, server: NodeId) -> bool {
+        *self.of(server).disk.lock() != DiskFault::default()
+    }
+
+    /// Returns the time since one server sent the last bytes that arrived at another one, in milliseconds.
+    pub fn heard_ms_ago(&self, server: NodeId, from: NodeId) -> Option<u64> {
+        let heard = self.of(server).heard.lock().get(&from).copied()?;
+        // Rounded up: a server must not seem to have heard something later than it has.
+        Some(micros(heard.elapsed()).div_ceil(1000))
+    }
+}
+
+impl Injector {
+    /// Waits until a segment to another server gets through, and returns its delay. TCP sends a lost segment again, so
+    /// every loss is a delay.
+    async fn pass(&self, to: NodeId) -> Duration {
+        loop {
+            match self.links.delivery(to, true, &self.fired) {
+                Delivery::Immediate => return Duration::ZERO,
+                Delivery::Delayed(delays) => return delays.into_iter().min().unwrap_or_default(),
+                Delivery::Lost => tokio::time::sleep(RETRANSMITS_AFTER).await,
+            }
+        }
+    }
+}
+
+/// Returns the first fault of a scenario that cannot be injected into `system` from outside, and why.
+pub fn why_unsupported(scenario: &Scenario, system: &str) -> Option<String> {
+    scenario.steps.iter().find_map(|step| {
+        let (Command::Fault(fault) | Command::Try(fault)) = &step.command else { return None };
+        Some(format!("`{fault}` is not applicable to {system}, because {}", why_impossible(fault)?))
+    })
+}
+
+/// Returns why a fault is impossible for a server that does not inject it itself.
+fn why_impossible(fault: &Fault) -> Option<&'static str> {
+    Some(match fault {
+        Fault::CutPower(_) => "its process shares this machine, so everything that it wrote would survive",
+        Fault::Skew { .. } | Fault::Jump { .. } => "its clock is that of this machine",
+        Fault::Deliver { .. } | Fault::Drop { .. } => "its messages are bytes in a TCP connection",
+        Fault::Timeout(_) => "its election timer cannot be reached from outside",
+        Fault::Link { fault, .. } if fault.duplicate > 0.0 => "TCP removes duplicates",
+        // Only one edit is possible: a server loses its data, and starts a new cluster as its only voter.
+        Fault::EditCluster { server, initial_voters } if initial_voters[..] != [*server] => {
+            "after its first start, it ignores --initial-cluster"
+        }
+        Fault::Data(_, fault) if *fault != DataFault::Rot(Damage::Bit) => {
+            "the lab knows only raftlab's own files"
+        }
+        Fault::Propose(_) => "a server must be a member before its first start",
+        _ => return None,
+    })
+}
+
+/// Checks that this machine can inject the faults of a scenario.
+///
+/// # Errors
+///
+/// If a program or a permission is missing. The message says how to get it.
+pub fn check_machine(scenario: &Scenario) -> Result<(), Failure> {
+    let needs_tracer = |command: &Command| {
+        matches!(
+            command,
+            Command::Fault(Fault::Disk { .. } | Fault::FailWrite(_))
+                | Command::Try(Fault::Disk { .. } | Fault::FailWrite(_))
+        )
+    };
+    match scenario.steps.iter().find(|step| needs_tracer(&step.command)) {
+        Some(step) => check_tracer(&format!("`{}`", step.command)),
+        None => Ok(()),
+    }
+}
+
+/// Checks that this machine can trace processes, which `fault` needs.
+pub(super) fn check_tracer(fault: &str) -> Result<(), Failure> {
+    disk::check().map_err(|missing| Failure::data(format!("{fault} {missing}")))
+}
+
+/// Injects a fault, or removes all faults.
+///
+/// # Errors
+///
+/// If the server is not running, or `strace` cannot attach to it.
+pub async fn inject<S: System>(processes: &Processes<S>, injection: Injection) -> Result<(), Failure> {
+    let nemesis = &processes.nemesis;
+    match injection {
+        Injection::Pause(server, lasts) => {
+            let process = processes.process_of(server).filter(|process| process.signal(Signal::STOP));
+            let process = process.ok_or_else(|| Failure::data(format!("{server} is not running")))?;
+            nemesis.of(server).fired.increment(Counter::Pause);
+            tokio::spawn(async move {
+                tokio::time::sleep(lasts).await;
+                process.signal(Signal::CONT);
+            });
+        }
+        Injection::Link(from, to, fault) => nemesis.of(from).links.set(to, Direction::Out, fault),
+        Injection::Disk(server, fault) => {
+            *nemesis.of(server).disk.lock() = fault;
+            repeat(processes, server).await?;
+        }
+        Injection::FailWrite(server) => {
+            // A process has only one tracer, so this fault replaces a slow disk.
+            nemesis.heal_disk(server);
+            release(processes, server).await;
+            *nemesis.of(server).tracer.lock().await = Some(disk::fail(processes, server).await?);
+        }
+        Injection::Heal => {
+            nemesis.heal_links();
+            for server in processes.run.servers() {
+                nemesis.heal_disk(server);
+                release(processes, server).await;
+            }
+        }
+        other => return Err(Failure::data(format!("{} has no such fault: {other:?}", S::NAME))),
+    }
+    Ok(())
+}
+
+/// Injects the fault of a server's disk again after its restart.
+///
+/// # Errors
+///
+/// If `strace` cannot attach to the server.
+pub async fn repeat<S: System>(processes: &Processes<S>, server: NodeId) -> Result<(), Failure> {
+    release(processes, server).await;
+    let injector = processes.nemesis.of(server);
+    let fault = *injector.disk.lock();
+    if fault != DiskFault::default() {
+        *injector.tracer.lock().await = Some(disk::slow_down(processes, server, fault).await?);
+    }
+    Ok(())
+}
+
+/// Lets all writes of a server's disk finish, and counts those that were delayed.
+pub async fn release<S: System>(processes: &Processes<S>, server: NodeId) {
+    if let Some(tracer) = processes.nemesis.of(server).tracer.lock().await.take() {
+        tracer.stop().await;
+    }
+    count_faults(processes, server);
+}
+
+/// Removes what would keep a server from stopping: the fault of its disk, and at the end of the run those of all links.
+pub async fn release_all<S: System>(processes: &Processes<S>, server: NodeId) {
+    release(processes, server).await;
+    if *processes.stops_monitoring.borrow() {
+        processes.nemesis.heal_links();
+    }
+}
+
+/// Records how often each fault took effect at a server.
+pub fn count_faults<S: System>(processes: &Processes<S>, server: NodeId) {
+    let counts = processes.nemesis.of(server).fired.counts();
+    // The lab keeps these counts across the server's restarts, so they are all recorded under incarnation 0.
+    processes.run.fault_counts().update(server, 0, &counts);
+}
+
+/// Describes the faults that are in force at a server.
+pub fn faults<S: System>(processes: &Processes<S>, server: NodeId) -> Vec<String> {
+    let injector = processes.nemesis.of(server);
+    let disk = *injector.disk.lock();
+    let disk = (disk != DiskFault::default()).then(|| format!("{disk:?}"));
+    injector.links.describe().into_iter().chain(disk).collect()
+}

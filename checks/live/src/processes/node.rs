@@ -1,0 +1,308 @@
+//! raftlab's own servers. They inject faults themselves, on request.
+
+pub mod links;
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use fs_err as fs;
+use parking_lot::Mutex;
+use raftlab_client::client::{Client, Options, Reason};
+use raftlab_core::NodeId;
+use raftlab_judge::history::Outcome;
+use raftlab_node::api::{Consistency, MemberRequest};
+use raftlab_node::chaos::ChaosRequest;
+use raftlab_node::peers::{Address, Peers};
+use raftlab_node::wal::segment_number;
+use raftlab_node::wire::Key;
+use raftlab_observe::metrics;
+use raftlab_server::program::Flags;
+use raftlab_units::{Failure, exit};
+
+use self::links::{Links, Way};
+use super::clients::{CHANGE_TIMEOUT, client, written};
+use super::system::System;
+use super::{LOOKS_EVERY, Processes, Server, disks, nemesis};
+use crate::clock::Moment;
+use crate::directory::JOURNALS;
+use raftlab_observe::EventLine;
+use raftlab_runner::Journals;
+use raftlab_runner::backend::{Answer, Backend};
+use raftlab_runner::record::Fact;
+use raftlab_scenario::{Injection, Proposal, Scenario};
+
+/// Delay before reconnecting to a server whose event stream ended or could not be opened.
+const RECONNECT_AFTER: Duration = Duration::from_millis(30);
+
+/// Timeout for a server to learn about a new peer from its log.
+const KNOWS_WITHIN: Duration = Duration::from_secs(2);
+
+/// Name of the file with the cluster's key, in the run's directory.
+pub const KEY: &str = "cluster.key";
+
+/// Link and clock faults in force. A server forgets them when it restarts, so they are sent to it again.
+#[derive(Debug, Default)]
+pub struct Node {
+    links: Mutex<Links>,
+    /// Speeds of the clocks that were changed, in percent of the correct speed.
+    clocks: Mutex<BTreeMap<NodeId, f64>>,
+}
+
+impl System for Node {
+    type Client = Client;
+
+    const NAME: &'static str = "udp";
+
+    const LOG_DIR: &'static str = "log";
+
+    // These servers mostly wait.
+    const JOBS: usize = 4;
+
+    fn new(_: &[String]) -> Result<Node, Failure> {
+        Ok(Node::default())
+    }
+
+    fn check_machine(_: &Scenario) -> Result<(), Failure> {
+        Ok(())
+    }
+
+    fn journals(processes: &Processes<Node>) -> Result<Journals, Failure> {
+        Ok(Journals::Inputs(raftlab_judge::journals::Journals::Directory(processes.dir.join(JOURNALS))))
+    }
+
+    fn arguments(processes: &Processes<Node>, name: NodeId, server: &Server) -> Result<Vec<String>, Failure> {
+        let run = &processes.run;
+        let mut peers = Peers::default();
+        for (name, Server { peer, http, .. }) in
+            processes.servers().iter().filter(|(name, _)| server.knows.contains(name))
+        {
+            peers.insert(*name, Address { peer: *peer, http: Some(*http) });
+        }
+        let state = if server.is_initial_voter { "new" } else { "existing" };
+        let mut arguments = vec!["server".to_string(), "--chaos".into(), "--until-stdin-closes".into()];
+        if server.is_edited {
+            // Without this flag, the server refuses to start with the edited initial voters.
+            arguments.push("--unsafe-initial-cluster".into());
+        }
+        let mut flag = |flag: &str, value: &dyn std::fmt::Display| {
+            arguments.extend([format!("--{flag}"), value.to_string()]);
+        };
+        flag("name", &name);
+        flag("data-dir", &server.data_dir.display());
+        flag("listen-peer", &server.peer);
+        flag("listen-http", &server.http);
+        flag("initial-cluster", &peers);
+        flag("initial-cluster-state", &state);
+        flag("initial-cluster-token", &processes.token);
+        flag("cluster-key-file", &processes.dir.join(KEY).display());
+        if let Some(dir) = &server.wal_dir {
+            flag("wal-dir", &dir.display());
+        }
+        if run.setup.is_recorded {
+            flag("record", &processes.dir.join(JOURNALS).display());
+        }
+        arguments.extend(processes.flags.lock().iter().cloned());
+        Ok(arguments)
+    }
+
+    fn files(server: &Server) -> Vec<PathBuf> {
+        let files = fs::read_dir(server.log_dir(Node::LOG_DIR)).into_iter().flatten().flatten();
+        let segments =
+            files.filter_map(|file| Some((segment_number(file.file_name().to_str()?)?, file.path())));
+        segments.max().map(|(_, path)| path).into_iter().collect()
+    }
+
+    fn check_flags(_: &Processes<Node>, flags: &[String]) -> Result<(), Failure> {
+        // Find mistakes before any server stops.
+        Flags::check(flags).map_err(Failure::usage)
+    }
+
+    async fn follow(processes: Processes<Node>, name: NodeId) {
+        let run = &processes.run;
+        loop {
+            let Ok(connection) = processes.connect(name) else { return };
+            if let Ok(mut events) = connection.events().await {
+                while let Ok(Some(event)) = events.next().await {
+                    run.add(Fact::Event(EventLine { at_us: Moment::now().at(event.unix_us), event }));
+                }
+            }
+            tokio::time::sleep(RECONNECT_AFTER).await;
+        }
+    }
+
+    fn client(endpoints: &[SocketAddr], options: Options) -> Result<Client, Failure> {
+        Client::new(endpoints, options).map_err(|error| Failure::internal(error.to_string()))
+    }
+
+    async fn read(processes: &Processes<Node>, name: NodeId, key: &str) -> Option<Option<String>> {
+        read(processes, name, key).await
+    }
+
+    async fn change(processes: &Processes<Node>, proposal: Proposal) -> Answer {
+        change(processes, proposal).await
+    }
+
+    async fn inject(processes: &Processes<Node>, injection: Injection) -> Result<(), Failure> {
+        let node = &processes.system;
+        match injection {
+            Injection::FailWrite(_) => {
+                nemesis::check_tracer("`fail-write`")?;
+                nemesis::inject(processes, injection).await
+            }
+            Injection::Pause(server, lasts) => {
+                let ms = u64::try_from(lasts.as_millis()).unwrap_or(u64::MAX);
+                tell(processes, server, &ChaosRequest::Pause { ms }).await
+            }
+            Injection::Link(from, to, fault) => {
+                node.links.lock().set((from, to), fault);
+                // A stopped server receives the fault when it starts.
+                for server in [from, to] {
+                    if processes.is_up(server) && knows_both(processes, server, (from, to)) {
+                        let requests = node.links.lock().requests(server, [(from, to)]);
+                        tell_all(processes, server, &requests).await?;
+                    }
+                }
+                Ok(())
+            }
+            Injection::Disk(server, disk) => tell(processes, server, &ChaosRequest::Disk { disk }).await,
+            Injection::ClockRate(server, percent) => {
+                tell(processes, server, &clock_rate(percent)).await?;
+                node.clocks.lock().insert(server, percent);
+                Ok(())
+            }
+            Injection::ClockJump(server, jump_ms) => {
+                tell(processes, server, &ChaosRequest::Clock { rate_percent: None, jump_ms }).await
+            }
+            Injection::Heal => heal(processes).await,
+            Injection::Timeout(server) => tell(processes, server, &ChaosRequest::Timeout).await,
+            Injection::Deliver(from, to, place) | Injection::Drop(from, to, place) => {
+                let drop = matches!(injection, Injection::Drop(..));
+                tell(processes, from, &ChaosRequest::Message { peer: to.to_string(), place, drop }).await
+            }
+            Injection::CutPower(server) if processes.is_up(server) => {
+                // A server that does not answer is still starting, and has acknowledged nothing.
+                let _ = tell(processes, server, &ChaosRequest::Power).await;
+                processes.inject(Injection::Kill(server)).await.map(drop)
+            }
+            Injection::CutPower(_) => Ok(()),
+            Injection::Kill(_) | Injection::MoveLog(..) | Injection::Data(..) | Injection::Propose(_) => {
+                unreachable!("these faults are the same for all systems")
+            }
+        }
+    }
+
+    /// Injects link and clock faults again after a restart. Disk faults survive it in a file beside the log.
+    async fn repeat(processes: &Processes<Node>, server: NodeId) -> Result<(), Failure> {
+        let node = &processes.system;
+        let mut requests = node.links.lock().all_requests(server);
+        requests.extend(node.clocks.lock().get(&server).map(|percent| clock_rate(*percent)));
+        tell_all(processes, server, &requests).await
+    }
+
+    fn count_faults(processes: &Processes<Node>, name: NodeId, page: Option<&str>) {
+        let incarnation = processes.process_of(name).map_or(0, |process| process.number());
+        if let Some(page) = page {
+            processes.run.fault_counts().update(name, incarnation, &metrics::fired(page));
+        }
+    }
+
+    async fn faults(processes: &Processes<Node>, name: NodeId) -> Vec<String> {
+        let Ok(mut connection) = processes.connect(name) else { return Vec::new() };
+        connection.chaos().await.map(|chaos| chaos.active).unwrap_or_default()
+    }
+}
+
+/// Returns the value of a key in the state machine of one server.
+pub async fn read<S: System<Client = Client>>(
+    processes: &Processes<S>,
+    name: NodeId,
+    key: &str,
+) -> Option<Option<String>> {
+    let mut client = client(processes, Some(name), false, false).ok()?;
+    client.get(key, Consistency::Stale).await.ok().map(|read| read.value)
+}
+
+/// Requests a membership change or a transfer of leadership.
+pub async fn change<S: System<Client = Client>>(processes: &Processes<S>, proposal: Proposal) -> Answer {
+    let options = Options { in_session: false, timeout: CHANGE_TIMEOUT, ..Options::default() };
+    let request = member_request(processes, proposal);
+    match request.and_then(|request| Ok((request, S::client(&processes.endpoints(), options)?))) {
+        Ok((request, mut client)) => written(client.change(&request).await.map(drop)),
+        Err(failure) => (Outcome::Failed, Some(failure.message)),
+    }
+}
+
+fn member_request<S: System>(processes: &Processes<S>, proposal: Proposal) -> Result<MemberRequest, Failure> {
+    Ok(match proposal {
+        Proposal::Add(name) => {
+            let server = processes.server(name)?;
+            MemberRequest::AddLearner { server: name.to_string(), peer: server.peer, http: Some(server.http) }
+        }
+        Proposal::Promote(name) => MemberRequest::Promote { server: name.to_string() },
+        Proposal::Remove(name) => MemberRequest::Remove { server: name.to_string() },
+        Proposal::MoveLeader(name) => MemberRequest::MoveLeader { to: name.to_string() },
+    })
+}
+
+fn clock_rate(percent: f64) -> ChaosRequest {
+    ChaosRequest::Clock { rate_percent: Some(percent), jump_ms: 0 }
+}
+
+/// Returns whether a server can know both ends of a link. A server that was added by editing the initial voters of
+/// others is unknown to those that were not edited, so they have no link to it.
+fn knows_both(processes: &Processes<Node>, server: NodeId, (from, to): Way) -> bool {
+    let servers = processes.servers();
+    let Some(of) = servers.get(&server) else { return false };
+    let is_edited = |end: NodeId| servers.get(&end).is_some_and(|end| end.is_edited);
+    [from, to].into_iter().all(|end| end == server || !is_edited(end) || of.knows.contains(&end))
+}
+
+async fn heal(processes: &Processes<Node>) -> Result<(), Failure> {
+    processes.system.links.lock().heal();
+    processes.system.clocks.lock().clear();
+    for server in processes.run.servers() {
+        nemesis::release(processes, server).await;
+        let is_up = processes.is_up(server);
+        let healed = if is_up { tell(processes, server, &ChaosRequest::Heal).await } else { Ok(()) };
+        // A server whose disk stalls during its start does not answer yet.
+        if healed.is_err() || !is_up {
+            disks::heal(&processes.server(server)?.log_dir(Node::LOG_DIR))?;
+        }
+        healed?;
+    }
+    Ok(())
+}
+
+async fn tell_all(
+    processes: &Processes<Node>,
+    server: NodeId,
+    requests: &[ChaosRequest],
+) -> Result<(), Failure> {
+    for request in requests {
+        tell(processes, server, request).await?;
+    }
+    Ok(())
+}
+
+/// Sends a fault to a server, which injects it. Retries if the server does not know a peer from its log yet.
+async fn tell(processes: &Processes<Node>, server: NodeId, request: &ChaosRequest) -> Result<(), Failure> {
+    let deadline = Instant::now() + KNOWS_WITHIN;
+    let key = Key::read_or_create(&processes.dir.join(KEY));
+    let token = key.map_err(|error| Failure::io(error.to_string()))?.fault_token();
+    let mut connection = processes.connect(server)?;
+    loop {
+        match connection.set_chaos(request, &token).await {
+            Ok(_) => return Ok(()),
+            Err(Reason::ErrorResponse { error, .. }) if Instant::now() >= deadline => {
+                return Err(Failure::data(format!("{server} refuses the fault: {error}")));
+            }
+            Err(Reason::ErrorResponse { .. }) => tokio::time::sleep(LOOKS_EVERY).await,
+            Err(reason) => {
+                let message = format!("{server} did not confirm the fault, which may be in force: {reason}");
+                return Err(Failure { exit: exit::UNREACHABLE, message });
+            }
+        }
+    }
+}

@@ -1,0 +1,32 @@
+//! Logs of stopped servers.
+
+use std::fs;
+use std::path::Path;
+
+use raftlab_live::processes::disks::{heal, move_log};
+use raftlab_node::disk::{LOCK, PROFILE};
+
+#[test]
+fn a_moved_log_leaves_its_lock_and_disk_faults_behind() {
+    let dir = std::env::temp_dir().join(format!("raftlab-move-log-{}", std::process::id()));
+    let from = dir.join("log");
+    fs::create_dir_all(&from).unwrap();
+    for name in ["1.segment", LOCK, PROFILE] {
+        fs::write(from.join(name), name).unwrap();
+    }
+    let to = move_log(&from, &dir, None).unwrap();
+    assert_eq!(to, dir.join("log-2"));
+    let names = |dir: &Path| {
+        let names = fs::read_dir(dir).unwrap().map(|file| file.unwrap().file_name().into_string().unwrap());
+        let mut names: Vec<_> = names.collect();
+        names.sort();
+        names
+    };
+    assert_eq!(names(&to), ["1.segment"]);
+    assert_eq!(names(&from), [PROFILE, LOCK]);
+    assert_eq!(move_log(&from, &dir, None).unwrap(), dir.join("log-3"));
+    heal(&from).unwrap();
+    heal(&from).unwrap();
+    assert_eq!(names(&from), [LOCK]);
+    fs::remove_dir_all(&dir).unwrap();
+}

@@ -1,0 +1,225 @@
+//! The system under test, as a run sees it: servers that start, stop and fail, and clients that talk to them.
+//!
+//! [`simulated`](crate::simulated) runs them in virtual time, and `raftlab-live` runs real servers on this machine:
+//! raftlab's own, or those of another system. A run never asks which one it has.
+
+use std::fmt;
+use std::net::SocketAddr;
+use std::ops::Range;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use raftlab_core::NodeId;
+use raftlab_node::api::StatusDocument;
+use raftlab_node::operation::{Action, Outcome};
+use raftlab_observe::metrics;
+use raftlab_scenario::{Expected, Injection, Load, Measure, Proposal};
+pub use raftlab_sim::JoinMode;
+use raftlab_units::Failure;
+
+use crate::record::Journals;
+use crate::record::measured::Sample;
+
+/// A result that may take time. The simulator computes it in virtual time, so it is ready at once.
+pub type Pending<'a, T> = BoxFuture<'a, T>;
+
+/// Outcome of a request, and why it failed or why its outcome is unknown.
+pub type Answer = (Outcome, Option<String>);
+
+/// Something that a server can have done to its log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LogRepair {
+    /// It deleted entries that conflict with the leader's.
+    Truncated,
+    /// It installed the leader's snapshot.
+    Installed,
+}
+
+impl LogRepair {
+    /// Returns whether a raftlab server has done this since its start, by its page of metrics.
+    pub fn is_counted_in(self, page: &str) -> bool {
+        metrics::reports(page, if self == LogRepair::Truncated { "truncated" } else { "restored" })
+    }
+}
+
+/// A request that a client sends while the scenario continues.
+#[derive(Clone, Debug)]
+pub enum Request {
+    /// An operation on the key-value store. It belongs to the history.
+    Operation {
+        /// Key.
+        key: String,
+        /// Operation.
+        action: Action,
+        /// The only server that receives the request; by default the client looks for the leader.
+        to: Option<NodeId>,
+    },
+    /// A membership change, or a transfer of leadership.
+    Change(Proposal),
+}
+
+/// Details of a server's process, for `raftlab status`.
+#[derive(Clone, Debug, Default)]
+pub struct Process {
+    /// Process id. `None` if the server is not running, or is simulated.
+    pub pid: Option<i32>,
+    /// Descriptions of the faults in force at this server.
+    pub faults: Vec<String>,
+}
+
+/// A replicated system under test.
+///
+/// What it observes it writes to the [`Recording`](crate::recording::Recording) of the run.
+pub trait Backend: fmt::Debug + Send + Sync {
+    /// Waits until no other fault is being injected or repaired. The turn lasts until the result is dropped.
+    fn take_turn(&self) -> Pending<'_, Box<dyn Send + '_>> {
+        ready(Box::new(()) as Box<dyn Send>)
+    }
+
+    /// Returns why this system does not meet an expectation now, if it is known to behave differently from raftlab.
+    fn explain(&self, _: &Expected) -> Option<String> {
+        None
+    }
+
+    /// Returns why this system may need up to twice the time that a scenario allows for an expectation. `None` if it
+    /// must be in time.
+    fn explain_delay(&self, _: &Expected) -> Option<String> {
+        None
+    }
+
+    /// Returns whether a server must be a member of the cluster before its first start.
+    fn adds_before_start(&self) -> bool {
+        false
+    }
+
+    /// Adds a server that is not running yet. Returns its address for clients, if it has one.
+    ///
+    /// # Errors
+    ///
+    /// If there is no address for it.
+    fn add(&self, server: NodeId, join: JoinMode) -> Result<Option<SocketAddr>, Failure>;
+
+    /// Changes the initial voters of a server, from its next start on. Only the fault `edit-cluster` needs this: it
+    /// simulates an operator's mistake.
+    fn set_initial_voters(&self, server: NodeId, voters: Vec<NodeId>);
+
+    /// Sets the additional flags of all servers that start from now on.
+    ///
+    /// # Errors
+    ///
+    /// If the flags are invalid. Nothing has changed then.
+    fn set_flags(&self, flags: &[String]) -> Result<(), Failure>;
+
+    /// Returns whether a server's process is running.
+    fn is_up(&self, server: NodeId) -> bool;
+
+    /// Returns how often a server was started, which is the number of its latest incarnation. `None` or 0 if it never
+    /// was.
+    fn incarnation(&self, server: NodeId) -> Option<u64>;
+
+    /// Starts a stopped server, without waiting until it answers.
+    ///
+    /// # Errors
+    ///
+    /// If the process does not start.
+    fn start(&self, server: NodeId) -> Result<(), Failure>;
+
+    /// Waits until a started server answers. When this returns, the faults that its links and its clock had before a
+    /// restart are in force again.
+    ///
+    /// # Errors
+    ///
+    /// If the process ends, or does not answer in time.
+    fn await_start(&self, server: NodeId) -> Pending<'_, Result<(), Failure>>;
+
+    /// Stops a server. Returns whether it stopped in an orderly way; if not, it was killed.
+    fn stop(&self, server: NodeId) -> Pending<'_, bool>;
+
+    /// Injects a fault, or removes all faults. Returns details for people, if there are any, such as which byte was
+    /// damaged.
+    ///
+    /// # Errors
+    ///
+    /// If the fault had no effect, or this system cannot have it.
+    fn inject(&self, injection: Injection) -> Pending<'_, Result<Option<String>, Failure>>;
+
+    /// Returns the status of a server, if it answers in time.
+    fn status(&self, server: NodeId, timeout: Duration) -> Pending<'_, Option<StatusDocument>>;
+
+    /// Returns whether a server has repaired its log in this way since its start.
+    fn has_repaired(&self, server: NodeId, repair: LogRepair) -> Pending<'_, bool>;
+
+    /// Records the current metrics of a server, if it answers.
+    fn read_metrics(&self, server: NodeId) -> Pending<'_, ()>;
+
+    /// Returns details of a server's process.
+    fn process(&self, _: NodeId) -> Pending<'_, Process> {
+        ready(Process::default())
+    }
+
+    /// Returns the value of a key in one server's state machine. The outer `None` means that the server does not
+    /// answer, the inner one that the key does not exist.
+    fn read<'a>(&'a self, server: NodeId, key: &'a str) -> Pending<'a, Option<Option<String>>>;
+
+    /// Sends a request from a new client, without waiting for the response. The outcome is recorded under `name` when
+    /// it is known.
+    ///
+    /// # Errors
+    ///
+    /// If there is no such server.
+    fn submit(&self, name: &str, request: Request) -> Result<(), Failure>;
+
+    /// Requests a membership change or a transfer of leadership, and waits for the response.
+    ///
+    /// # Errors
+    ///
+    /// The reason why it failed, or why the outcome is unknown.
+    fn change(&self, proposal: Proposal) -> Pending<'_, Result<(), String>>;
+
+    /// Starts clients, which record every operation, and the counts of every second. When they have stopped, they call
+    /// [`end_load`](crate::recording::Recording::end_load).
+    ///
+    /// # Errors
+    ///
+    /// If the clients cannot be created.
+    fn start_load(&self, load: &Load) -> Result<(), Failure>;
+
+    /// Stops the clients, and waits until they have stopped.
+    fn stop_load(&self) -> Pending<'_, ()>;
+
+    /// Returns the reason if a measurement of throughput and latency would be meaningless now.
+    fn cannot_measure(&self) -> Option<String> {
+        None
+    }
+
+    /// Measures throughput and latency. `window` is the number of this measurement, unique in the run. The keys in
+    /// `missing` have no value yet, and are written first.
+    ///
+    /// # Errors
+    ///
+    /// If there is no leader, or no read succeeded.
+    fn measure<'a>(
+        &'a self,
+        measure: &'a Measure,
+        window: u64,
+        missing: Range<u32>,
+    ) -> Pending<'a, Result<Sample, Failure>>;
+
+    /// Waits for this duration, in real or virtual time.
+    fn sleep(&self, time: Duration) -> Pending<'_, ()>;
+
+    /// Stops to take samples and to record events, because the servers are about to stop.
+    fn stop_monitoring(&self) {}
+
+    /// Records what is only known when no server is running any more, and returns the servers' journals.
+    ///
+    /// # Errors
+    ///
+    /// If a journal cannot be read.
+    fn finish(&self) -> Result<Journals, Failure>;
+}
+
+/// Wraps a value as a result that is ready at once.
+pub fn ready<'a, T: Send + 'a>(value: T) -> Pending<'a, T> {
+    Box::pin(std::future::ready(value))
+}

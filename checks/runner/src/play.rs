@@ -1,0 +1,41 @@
+//! Carries out a scenario on a cluster, step by step.
+
+pub mod act;
+pub mod expect;
+pub mod members;
+
+use raftlab_scenario::Command;
+use raftlab_units::Failure;
+
+use crate::cluster::Cluster;
+use crate::record::Fact;
+
+/// Carries out the steps after `up` of the run's scenario. Stops at the first failure, because later steps were written
+/// for another situation. The record says how far it came.
+pub async fn play(cluster: &Cluster) {
+    let run = &cluster.run;
+    let Some(scenario) = &run.setup.scenario else { return };
+    run.add(Fact::StepDone);
+    for (index, step) in scenario.steps.iter().enumerate().skip(1) {
+        run.add(Fact::Step(index));
+        match &step.command {
+            Command::Down => return,
+            Command::Expect(expected) => {
+                let checked = expect::check(cluster, expected).await;
+                let continues = checked.holds || checked.differs.is_some();
+                run.add(Fact::Checked(checked));
+                if !continues {
+                    return run.add(Fact::StepDone);
+                }
+            }
+            Command::Violates(_) => {}
+            command => {
+                if let Err(Failure { exit, message }) = act::carry_out(cluster, command).await {
+                    let message = format!("{}:{}: `{command}`: {message}", scenario.name, step.line);
+                    return run.add(Fact::Stopped(Failure { exit, message }));
+                }
+            }
+        }
+        run.add(Fact::StepDone);
+    }
+}

@@ -1,0 +1,128 @@
+//! Carries out a command of a scenario, or of a person, on a running cluster.
+
+use std::time::Duration;
+
+use raftlab_node::operation::Action;
+use raftlab_scenario::{Command, Load, Measure, Operate};
+use raftlab_units::Failure;
+
+use super::members;
+use crate::backend::{Answer, Request};
+use crate::cluster::{Cluster, ELECTED_WITHIN, faults};
+use crate::record::{ChangeKind, Fact};
+use crate::recording::LoadListener;
+
+/// Interval at which the answer to a request is polled.
+const POLL: Duration = Duration::from_millis(2);
+
+/// Carries out a command, and returns when it is done. A load and a request are only started.
+///
+/// # Errors
+///
+/// If that is not possible. The cluster continues.
+pub async fn carry_out(cluster: &Cluster, command: &Command) -> Result<(), Failure> {
+    if cluster.run.is_ending() {
+        return Err(Failure::data("the run is ending"));
+    }
+    match command {
+        Command::Fault(fault) => faults::inject(cluster, fault, true).await?,
+        Command::Try(fault) => {
+            if let Err(failure) = faults::inject(cluster, fault, false).await {
+                cluster.run.add(Fact::Note(format!("skipped: {failure}")));
+            }
+        }
+        Command::Member(member) => members::change(cluster, member).await?,
+        Command::Load(load) => start_load(cluster, load, Box::new(|_| {}))?,
+        Command::StopLoad => cluster.backend.stop_load().await,
+        Command::Wait(time) => cluster.backend.sleep(*time).await,
+        Command::Measure(measure) => self::measure(cluster, measure).await?,
+        Command::Restart { flags } => restart(cluster, flags).await?,
+        Command::Operate(operate) => submit(cluster, operate).await?,
+        Command::Up { .. } | Command::Expect(_) | Command::Violates(_) | Command::Down => {
+            return Err(Failure::data(format!("`{command}` is only possible in a scenario")));
+        }
+    }
+    Ok(())
+}
+
+/// Starts clients, and returns without waiting for their end.
+///
+/// # Errors
+///
+/// If clients are already working, or the run is ending.
+pub fn start_load(cluster: &Cluster, load: &Load, listener: LoadListener) -> Result<(), Failure> {
+    if cluster.run.is_ending() {
+        return Err(Failure::data("the run is ending"));
+    }
+    cluster.run.begin_load(listener)?;
+    cluster.backend.start_load(load).inspect_err(|_| cluster.run.end_load())
+}
+
+/// Starts a request whose outcome an expectation can check later.
+async fn submit(cluster: &Cluster, operate: &Operate) -> Result<(), Failure> {
+    let Operate { name, key, value, to } = operate;
+    let to = match to {
+        Some(target) => Some(faults::resolve(cluster, *target, faults::LEADS_WITHIN).await?),
+        None => None,
+    };
+    let action = value.clone().map_or(Action::Get, Action::Put);
+    cluster.backend.submit(name, Request::Operation { key: key.clone(), action, to })
+}
+
+/// Sends a client's request, and waits for its answer.
+///
+/// # Errors
+///
+/// If there is no such server to send it to.
+pub async fn request(cluster: &Cluster, operate: &Operate) -> Result<Answer, Failure> {
+    submit(cluster, operate).await?;
+    loop {
+        match cluster.run.answer(&operate.name) {
+            Some(answer) => return Ok(answer),
+            None => cluster.backend.sleep(POLL).await,
+        }
+    }
+}
+
+async fn measure(cluster: &Cluster, measure: &Measure) -> Result<(), Failure> {
+    if cluster.run.has_load() {
+        return Err(Failure::data(
+            "other clients are working, and would falsify the result: `stop-load` first",
+        ));
+    }
+    if let Some(why) = cluster.backend.cannot_measure() {
+        cluster.run.add(Fact::Note(format!("skipped: {why}")));
+        return Ok(());
+    }
+    let (window, missing) = cluster.run.measuring().begin(measure);
+    let sample = cluster.backend.measure(measure, window, missing).await?;
+    cluster.run.measuring().end(measure);
+    cluster.run.add(Fact::Measured(measure.clone(), sample));
+    Ok(())
+}
+
+/// Restarts all servers with other flags.
+///
+/// Every server stops before the first one starts, so all running servers have the same settings. What is measured then
+/// belongs to these settings alone. A rolling restart would be safe too, but a leader has no lease while its followers
+/// promise nothing.
+async fn restart(cluster: &Cluster, flags: &[String]) -> Result<(), Failure> {
+    let _turn = cluster.backend.take_turn().await;
+    let running = cluster.running();
+    if running.is_empty() {
+        return Err(Failure::data("no server is running: `start all` first"));
+    }
+    cluster.change_flags(flags)?;
+    for server in &running {
+        cluster.stop(*server).await?;
+    }
+    for server in &running {
+        let at_us = cluster.run.now();
+        cluster.begin(*server)?;
+        cluster.run.add_change(at_us, *server, ChangeKind::Started(flags.to_vec()));
+    }
+    for server in &running {
+        cluster.await_start(*server).await?;
+    }
+    cluster.await_leader(ELECTED_WITHIN).await.map(drop)
+}

@@ -1,0 +1,197 @@
+//! The clients' common history, and their figures for every second.
+//!
+//! Each client sends one request at a time, in a session. Every value is written only once and names its client, so a
+//! read shows which write it has seen. The history contains everything that was sent, whatever the outcome.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use raftlab_node::load::Plan;
+use raftlab_node::operation::{Action, Operation, Outcome};
+use raftlab_node::syncs::percentile;
+use raftlab_observe::Second;
+use raftlab_scenario::Load;
+use raftlab_units::Failure;
+
+use super::Recording;
+use crate::backend::{Answer, Request};
+use crate::record::Fact;
+
+/// Time that a client keeps trying one request.
+pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// A function that sees the counts of every second of a load. It is dropped when the load ends.
+pub type LoadListener = Box<dyn FnMut(&Second) + Send>;
+
+/// The state of all clients.
+#[derive(Default)]
+pub(super) struct Clients {
+    /// Listener of the current load. `None` while there is no load.
+    load: Option<LoadListener>,
+    /// Number of clients so far.
+    count: u64,
+    done: u64,
+    last_done_start_us: u64,
+    /// Number of single requests so far.
+    sent: u64,
+    /// Single requests in progress, by their numbers.
+    in_progress: BTreeMap<u64, InProgress>,
+    /// Answers to single requests, by their names.
+    answers: BTreeMap<String, Answer>,
+}
+
+struct InProgress {
+    name: String,
+    start_us: u64,
+    /// Client number, key and action, if the request belongs to the history.
+    operation: Option<(u64, String, Action)>,
+}
+
+/// Counts and latencies of the operations that ended in the current second.
+#[derive(Debug, Default)]
+pub struct Tally {
+    second: Second,
+    latencies_us: Vec<u64>,
+}
+
+impl Recording {
+    /// Returns the number of operations that have succeeded.
+    pub fn done(&self) -> u64 {
+        self.clients.lock().done
+    }
+
+    /// Returns the latest start of an operation that has succeeded, in microseconds.
+    pub fn last_done_start_us(&self) -> u64 {
+        self.clients.lock().last_done_start_us
+    }
+
+    /// Returns the plan of a load whose clients get the next unused numbers.
+    pub fn plan(&self, load: &Load) -> Plan {
+        load.plan(self.reserve_clients(load.clients.into()), self.setup.seed)
+    }
+
+    /// Reserves consecutive numbers for this many new clients. Returns the first number.
+    fn reserve_clients(&self, count: u64) -> u64 {
+        let mut clients = self.clients.lock();
+        clients.count += count;
+        clients.count - count
+    }
+
+    /// Records an operation that has ended.
+    pub fn add_operation(&self, operation: Operation) {
+        if operation.is_done() {
+            let mut clients = self.clients.lock();
+            clients.last_done_start_us = clients.last_done_start_us.max(operation.start_us);
+            clients.done += 1;
+        }
+        self.add(Fact::Operation(operation));
+    }
+
+    /// Returns whether the clients of a load are working.
+    pub fn has_load(&self) -> bool {
+        self.clients.lock().load.is_some()
+    }
+
+    /// Notes that a load starts.
+    ///
+    /// # Errors
+    ///
+    /// If clients are already working.
+    pub fn begin_load(&self, listener: LoadListener) -> Result<(), Failure> {
+        let mut clients = self.clients.lock();
+        if clients.load.is_some() {
+            return Err(Failure::data("clients are already working: `stop-load` first"));
+        }
+        clients.load = Some(listener);
+        self.add(Fact::Load);
+        Ok(())
+    }
+
+    /// Records the counts of one second of a load.
+    pub fn add_second(&self, second: Second) {
+        if let Some(listener) = &mut self.clients.lock().load {
+            listener(&second);
+        }
+        self.add(Fact::Second(second));
+    }
+
+    /// Notes that all clients of the load have stopped.
+    pub fn end_load(&self) {
+        self.clients.lock().load = None;
+    }
+
+    /// Notes that a single request is sent now. Returns the number of the request.
+    pub fn begin_request(&self, name: &str, request: &Request) -> u64 {
+        let operation = match request {
+            Request::Operation { key, action, .. } => {
+                let client = self.reserve_clients(1);
+                self.add(Fact::Request(name.into(), client));
+                Some((client, key.clone(), action.clone()))
+            }
+            Request::Change(_) => None,
+        };
+        let clients = &mut *self.clients.lock();
+        // The name now stands for this request, even if an earlier one with the same name ends later.
+        clients.answers.remove(name);
+        let earlier = clients.in_progress.values_mut().filter(|earlier| earlier.name == name);
+        earlier.for_each(|earlier| earlier.name.clear());
+        clients.sent += 1;
+        clients
+            .in_progress
+            .insert(clients.sent, InProgress { name: name.into(), start_us: self.now(), operation });
+        clients.sent
+    }
+
+    /// Records the answer to a single request, which ended at `end_us`.
+    pub fn end_request(&self, number: u64, end_us: u64, (outcome, reason): Answer) {
+        let mut clients = self.clients.lock();
+        let Some(InProgress { name, start_us, operation }) = clients.in_progress.remove(&number) else {
+            return;
+        };
+        clients.answers.insert(name, (outcome.clone(), reason.clone()));
+        drop(clients);
+        if let Some((client, key, action)) = operation {
+            let operation = Operation::new(client, key, action, (start_us, end_us), outcome);
+            self.add_operation(Operation { reason, ..operation });
+        }
+    }
+
+    /// Returns the answer to the request with this name, if it has ended.
+    pub fn answer(&self, name: &str) -> Option<Answer> {
+        self.clients.lock().answers.get(name).cloned()
+    }
+
+    /// Ends all single requests in progress: reads as failed, and others with an unknown outcome.
+    pub fn abandon_requests(&self) {
+        // A read changes nothing, so without a response it counts as failed, not as unknown.
+        let outcome = |(number, request): (&u64, &InProgress)| match request.operation {
+            Some((_, _, Action::Get)) => (*number, Outcome::Failed),
+            _ => (*number, Outcome::Unknown),
+        };
+        let in_progress: Vec<_> = self.clients.lock().in_progress.iter().map(outcome).collect();
+        for (number, outcome) in in_progress {
+            self.end_request(number, self.now(), (outcome, Some("the run ended before the response".into())));
+        }
+    }
+}
+
+impl Tally {
+    /// Counts an operation that has ended.
+    pub fn count(&mut self, operation: &Operation) {
+        match operation.outcome {
+            Outcome::Failed => self.second.failed += 1,
+            Outcome::Unknown => self.second.unknown += 1,
+            _ => {
+                self.second.done += 1;
+                self.latencies_us.push(operation.end_us.unwrap_or(0).saturating_sub(operation.start_us));
+            }
+        }
+    }
+
+    /// Returns the counts and latencies of a second that ends at `at_us`.
+    pub fn second(mut self, at_us: u64) -> Second {
+        self.latencies_us.sort_unstable();
+        let at = |percent| percentile(&self.latencies_us, percent);
+        Second { at_us, p50_us: at(50), p99_us: at(99), ..self.second }
+    }
+}

@@ -1,0 +1,98 @@
+//! The report of a run: what happened, which checks passed, and the verdict. It depends only on the record and the
+//! journals, so two reports of one run are identical.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `replay.rs` | replays the journals, and checks the clients' history |
+//! | `observed.rs` | the same for another system, whose servers write no journals |
+//! | `analysis.rs` | derived figures: memory, clients, time with a leader |
+//! | `failovers.rs`, `configurations.rs` | changes of leader, each with its cause; the configurations of the cluster |
+//! | `followed.rs` | consequences of each fault, and results of the run |
+//! | `verdict.rs`, `checks.rs` | the verdict, and the checks behind it |
+//! | `excuses.rs` | failures of servers, and the injected faults that explain them |
+//! | `story.rs`, `text.rs` | the page, as a stream of events for the viewer; the same as text |
+
+pub mod analysis;
+mod checks;
+pub mod configurations;
+mod excuses;
+pub mod failovers;
+mod followed;
+mod observed;
+pub mod replay;
+mod story;
+pub mod text;
+mod verdict;
+
+use raftlab_judge::history::HistoryReport;
+use serde_json::json;
+
+pub use self::analysis::Analysis;
+pub use self::replay::Replay;
+pub use self::verdict::{Check, CheckResult, RunVerdict};
+use crate::record::{Journals, Record};
+
+/// Schema of `report.json`.
+pub const SCHEMA: &str = "raftlab-run/1";
+
+/// A judged run.
+#[derive(Debug)]
+pub struct Report {
+    /// Record of the run.
+    pub record: Record,
+    /// Figures that follow from the record.
+    pub analysis: Analysis,
+    /// Result of checking the journals. `None` if the run has none.
+    pub replay: Option<Replay>,
+    /// Result of checking the clients' history. `None` if it was not checked.
+    pub history: Option<HistoryReport>,
+    /// The verdict, with the result of each check.
+    pub verdict: RunVerdict,
+}
+
+impl Report {
+    /// Judges a run: replays its journals, checks its history, and runs all checks on its record.
+    pub fn new(record: Record, journals: &Journals) -> Report {
+        let replay = Replay::new(&record, journals, &replay::options(&record));
+        let history = replay::history(&record, replay.as_ref());
+        Report::of(record, replay, Some(history))
+    }
+
+    /// Judges a run whose journals and history were checked before. If a result is missing, the run is `INCOMPLETE`.
+    pub fn of(record: Record, replay: Option<Replay>, history: Option<HistoryReport>) -> Report {
+        let analysis = Analysis::of(&record);
+        let verdict = RunVerdict::of(&record, &analysis, replay.as_ref(), history.as_ref());
+        Report { record, analysis, replay, history, verdict }
+    }
+
+    /// Returns the report for programs: the text of `report.json`. Times are microseconds on the clock of the run.
+    pub fn json(&self) -> String {
+        let (Report { record, analysis, verdict, .. }, setup) = (self, &self.record.setup);
+        let document = json!({
+            "schema": SCHEMA,
+            "version": env!("CARGO_PKG_VERSION"),
+            "scenario": setup.scenario.as_ref().map(|scenario| &scenario.name),
+            "on": setup.backend,
+            "seed": setup.seed,
+            "rerun": setup.rerun(),
+            "verdict": verdict.verdict,
+            "exit": verdict.verdict.exit(),
+            "summary": verdict.summary(),
+            "checks": verdict.checks,
+            "expectations": record.expectations,
+            "faults": record.fired,
+            "start_us": record.start_us,
+            "end_us": record.end_us,
+            "led_us": analysis.led_us,
+            "longest_leaderless_us": analysis.longest_leaderless_us,
+            "election_timeout_us": analysis.election_timeout_us,
+            "servers": analysis.servers,
+            "failovers": analysis.failovers,
+            "clients": analysis.clients,
+            "configurations": analysis.configurations,
+            "reads": analysis.measured.as_ref().map(|measured| &measured.rows),
+            "figures": self.replay.as_ref().map(|replay| &replay.figures),
+        });
+        format!("{document:#}\n")
+    }
+}

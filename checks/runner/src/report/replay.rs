@@ -1,0 +1,150 @@
+//! Checks the journals of a run by replaying them through the core, and the clients' history for linearizability.
+
+use std::collections::BTreeSet;
+
+use raftlab_judge::history::{self, HistoryReport, LoggedWrite, OtherClients};
+use raftlab_judge::journals::{self, Events, Figures, FindingKind, Options};
+use raftlab_judge::linearizable::Limits;
+use raftlab_node::operation::{Action, Operation};
+use raftlab_scenario::{Fault, KEY_PREFIX};
+use raftlab_viewer::Verdict;
+
+use super::{Check, CheckResult, observed};
+use crate::cluster::measure;
+use crate::record::{Journals, Record, ServerFailure};
+use crate::simulated::spec;
+
+/// Maximum length of the sentence about a violation, in characters. Some violations quote whole logs.
+const CAUSE_MAX: usize = 200;
+
+/// Result of replaying the journals through the core, or of checking the logs of another system's servers.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Replay {
+    /// Results of the checks: of the journals as a whole, and of each property that was evaluated.
+    pub checks: Vec<CheckResult>,
+    /// Details for people: a summary, every finding, and the properties that were never evaluated.
+    pub details: Vec<String>,
+    /// Terms, applied entries and advances of commitIndex.
+    pub figures: Figures,
+    /// Events for the viewer.
+    pub events: Events,
+    /// Committed writes to the keys that other clients may write. `None` if the journals could not be read to their end.
+    pub writes: Option<Vec<LoggedWrite>>,
+}
+
+impl Replay {
+    /// Checks the journals of a run. Returns `None` if there are none.
+    pub fn new(record: &Record, journals: &Journals, options: &Options) -> Option<Replay> {
+        match journals {
+            Journals::None => None,
+            Journals::Inputs(inputs) => Some(Replay::of(journals::judge(inputs, options))),
+            Journals::Disks(logs) => Some(observed::check(record, logs, &options.keys)),
+        }
+    }
+
+    /// Summarizes the report of a replay.
+    pub fn of(report: journals::Report) -> Replay {
+        let journals::Totals { servers, incarnations, steps, .. } = report.totals;
+        let summary =
+            format!("{}: {servers} servers, {incarnations} incarnations, {steps} steps", report.summary());
+        let first = |kind| report.findings.iter().find(|finding| finding.kind == kind);
+        // The first violation is the cause of the others.
+        let told = report.events.list.iter().find_map(|event| Some(&event.violation.as_ref()?.text));
+        let mut checks = Vec::new();
+        match first(FindingKind::Violated) {
+            Some(finding) => checks
+                .push(Check::Replay.result(Verdict::Violated, shorten(told.unwrap_or(&finding.message)))),
+            None if report.findings.is_empty() => checks.push(Check::Replay.result(report.verdict, &summary)),
+            None => {}
+        }
+        // An expected violation does not excuse these.
+        for (kind, verdict) in
+            [(FindingKind::Diverged, Verdict::Violated), (FindingKind::Refused, Verdict::Error)]
+        {
+            checks.extend(
+                first(kind).map(|finding| Check::Journals.result(verdict, shorten(&finding.to_string()))),
+            );
+        }
+        let mut details: Vec<_> =
+            [summary].into_iter().chain(report.findings.iter().map(ToString::to_string)).collect();
+        for checked in &report.properties {
+            let check = Check::Property(checked.property.name);
+            match checked.holds() {
+                Some(true) => checks.push(check.passed(checked.details())),
+                Some(false) => checks.push(check.result(Verdict::Violated, checked.details())),
+                None => details.push(format!("· {check}: not judged, {}", checked.details())),
+            }
+        }
+        Replay { checks, details, figures: report.figures, events: report.events, writes: report.writes }
+    }
+
+    /// Returns whether the replay ended early, because a journal is missing or damaged.
+    pub fn is_cut_short(&self) -> bool {
+        let has = |verdict| self.checks.iter().any(|result| result.verdict == verdict);
+        has(Verdict::Error) && !has(Verdict::Violated)
+    }
+}
+
+fn shorten(text: &str) -> String {
+    let ellipsis = text.chars().nth(CAUSE_MAX).map(|_| '…');
+    text.chars().take(CAUSE_MAX).chain(ellipsis).collect()
+}
+
+/// Returns what the replay must know besides the journals: the faults, which incarnations were started or killed, and
+/// which servers were started with other initial voters.
+pub fn options(record: &Record) -> Options {
+    let mut options =
+        Options { keys: shared_keys(record), ..Options::weakened(spec::weakening(&record.setup.flags)) };
+    let mut started = BTreeSet::new();
+    for change in &record.changes {
+        options.faults.extend(change.fault_kind().map(|_| change.at_us));
+        let Some(server) = change.server else { continue };
+        options.killed.extend(change.crashed.map(|incarnation| (server, incarnation)));
+        options.edited.extend(matches!(change.fault(), Some(Fault::EditCluster { .. })).then_some(server));
+        options.replaced_disks.extend(change.replaces_disk().then_some(server));
+        if change.is_start() {
+            started.insert(server);
+        } else if matches!(change.failure(), Some(ServerFailure::Ended | ServerFailure::NoStart)) {
+            // The process may have ended before it opened a journal.
+            started.remove(&server);
+        } else if change.is_stop() || change.crashed.is_some() {
+            started.remove(&server);
+            *options.starts.entry(server).or_default() += 1;
+        }
+    }
+    if record.is_ended() {
+        started.into_iter().for_each(|server| *options.starts.entry(server).or_default() += 1);
+    } else {
+        // The journals of running servers have no end yet, like those of killed ones.
+        let starts = 1 + record.changes.iter().filter(|change| change.is_start()).count() as u64;
+        options
+            .killed
+            .extend(record.servers.keys().flat_map(|server| (1..=starts).map(|number| (*server, number))));
+    }
+    options
+}
+
+/// Returns the keys of a run's history that other clients may have written. Any program can reach real servers; the only
+/// other clients of simulated ones are those of `measure`.
+fn shared_keys(record: &Record) -> BTreeSet<String> {
+    let is_simulated = record.setup.is_simulated();
+    let keys = record.history.iter().map(|operation| &operation.key);
+    let shared: BTreeSet<_> =
+        keys.filter(|key| !is_simulated || key.starts_with(measure::KEY_PREFIX)).collect();
+    shared.into_iter().cloned().collect()
+}
+
+/// Checks the history of a run's clients. The replay knows the writes of other clients.
+pub fn history(record: &Record, replay: Option<&Replay>) -> HistoryReport {
+    // A person may repeat a failed write with another program, but does not guess the values of a scenario or a load.
+    let is_unique = |operation: &Operation| {
+        matches!(operation.action, Action::Put(_) | Action::Cas { value: Some(_), .. })
+            && (record.setup.scenario.is_some() || operation.key.starts_with(KEY_PREFIX))
+    };
+    let (keys, log) = (shared_keys(record), replay.and_then(|replay| replay.writes.as_deref()));
+    history::judge(
+        record.history.clone(),
+        &OtherClients { keys: &keys, log, is_unique: &is_unique },
+        Limits::default(),
+    )
+}

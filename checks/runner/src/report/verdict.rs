@@ -1,0 +1,241 @@
+//! The verdict of a run: the results of checks that a person can follow, and the worst of them.
+//!
+//! A run is `VERIFIED` only if nothing is missing: an orderly end, replayed journals, a linearizable history, faults that
+//! fired, acknowledged operations, and a scenario whose expectations were met. A scenario can declare that it violates a
+//! property: then it must, and the run is "VIOLATED, as expected".
+
+use std::fmt;
+
+use raftlab_judge::history::HistoryReport;
+use raftlab_scenario::{Scenario, Violation};
+use raftlab_units::exit;
+use raftlab_viewer::Verdict;
+use serde::Serialize;
+
+use super::followed::results;
+use super::{Analysis, Replay, checks, excuses};
+use crate::record::Record;
+
+/// Maximum number of faults that are named with an expected violation.
+const CAUSES_MAX: usize = 3;
+
+/// Something that is checked in a run.
+#[derive(Clone, Debug, PartialEq, Eq, strum::Display)]
+#[strum(serialize_all = "lowercase")]
+pub enum Check {
+    /// The run was shut down in order.
+    Shutdown,
+    /// The replay of the journals violates no property.
+    Replay,
+    /// The logs on the disks of another system violate no property.
+    #[strum(to_string = "logs on disk")]
+    DiskLogs,
+    /// The journals are complete, and the servers did what the core does.
+    Journals,
+    /// The property of Raft with this name holds.
+    #[strum(to_string = "{0}")]
+    Property(&'static str),
+    /// The clients' history is linearizable.
+    Linearizability,
+    /// Every injected fault fired.
+    Faults,
+    /// A write was acknowledged.
+    Acknowledged,
+    /// No write timed out without a fault.
+    Answers,
+    /// Every process started, ran and stopped as it was told.
+    Processes,
+    /// No server panicked.
+    Panics,
+    /// The scenario was carried out, and its expectations were met.
+    Scenario,
+}
+
+/// The result of one check.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct CheckResult {
+    /// What was checked.
+    pub check: Check,
+    /// Verdict of this check.
+    pub verdict: Verdict,
+    /// Explanation.
+    pub message: String,
+}
+
+/// The verdict of a run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RunVerdict {
+    /// The worst verdict of all checks.
+    pub verdict: Verdict,
+    /// The main point in one sentence: the first failure, the expected violations, or else the results of the run.
+    pub headline: String,
+    /// Names of the other checks with that verdict, if it is a failure.
+    pub also_failed: Vec<String>,
+    /// The results of all checks.
+    pub checks: Vec<CheckResult>,
+}
+
+impl Check {
+    /// Returns a result of this check.
+    pub fn result(self, verdict: Verdict, message: impl Into<String>) -> CheckResult {
+        CheckResult { check: self, verdict, message: message.into() }
+    }
+
+    /// Returns the result that this check passed.
+    pub fn passed(self, message: impl Into<String>) -> CheckResult {
+        self.result(Verdict::Verified, message)
+    }
+
+    /// Returns whether this check fails whenever one of the properties in the journals does.
+    fn is_of_all_properties(&self) -> bool {
+        matches!(self, Check::Replay | Check::DiskLogs)
+    }
+}
+
+impl Serialize for Check {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
+}
+
+impl CheckResult {
+    /// Returns whether the check passed, or found a violation that was expected.
+    pub fn is_good(&self) -> bool {
+        matches!(self.verdict, Verdict::Verified | Verdict::ViolatedAsExpected)
+    }
+
+    /// Returns whether the check found this kind of violation.
+    fn shows(&self, violation: Violation) -> bool {
+        let is_about = match violation {
+            Violation::Linearizability => self.check == Check::Linearizability,
+            Violation::Safety => {
+                self.check.is_of_all_properties() || matches!(self.check, Check::Property(_))
+            }
+        };
+        is_about && self.verdict == Verdict::Violated
+    }
+}
+
+impl fmt::Display for CheckResult {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (mark, note) = match self.verdict {
+            Verdict::Verified => ('✔', ""),
+            Verdict::ViolatedAsExpected => ('!', " (expected)"),
+            Verdict::Incomplete | Verdict::Vacuous => ('?', ""),
+            _ => ('✗', ""),
+        };
+        write!(f, "{mark} {}: {}{note}", self.check, self.message)
+    }
+}
+
+impl RunVerdict {
+    /// Runs all checks on a run.
+    pub(super) fn of(
+        record: &Record,
+        analysis: &Analysis,
+        replay: Option<&Replay>,
+        history: Option<&HistoryReport>,
+    ) -> RunVerdict {
+        let mut checks = checks::all(record, analysis, replay, history);
+        let expected = record.setup.scenario.as_ref().map_or(Vec::new(), Scenario::violations);
+        if record.setup.scenario.is_some() {
+            let result = scenario(record, &expected, &checks);
+            if result.verdict == Verdict::Incomplete {
+                // An interrupted run is not `VACUOUS` for what it had no time to reach.
+                checks.retain(|result| result.verdict != Verdict::Vacuous);
+            }
+            checks.push(result);
+        }
+        // Without a fault, a violation is a bug, whatever the scenario says.
+        if excuses::has_faults(record, u64::MAX) {
+            let shown =
+                checks.iter_mut().filter(|result| expected.iter().any(|violation| result.shows(*violation)));
+            shown.for_each(|result| result.verdict = Verdict::ViolatedAsExpected);
+        }
+        let verdict = checks.iter().fold(Verdict::Verified, |worst, result| worst.worse(result.verdict));
+        let is_stale_read =
+            history.and_then(|history| history.evidence.as_ref()).is_some_and(|why| why.is_stale_read);
+        let name = |result: &CheckResult| match result.check {
+            Check::Linearizability if is_stale_read => "stale read".to_string(),
+            ref check => check.to_string(),
+        };
+        let mut worst = checks.iter().filter(|result| result.verdict == verdict);
+        let (headline, also_failed) = match (verdict, worst.clone().next()) {
+            (Verdict::Verified, _) | (_, None) => {
+                let results = results(record, analysis, replay);
+                (
+                    if results.is_empty() { "every check passed".into() } else { results.join(". ") },
+                    Vec::new(),
+                )
+            }
+            (Verdict::ViolatedAsExpected, _) => {
+                let names: Vec<_> =
+                    worst.filter(|result| !result.check.is_of_all_properties()).map(name).collect();
+                (names.join(", ") + &after_faults(analysis), Vec::new())
+            }
+            (_, Some(CheckResult { check, message, .. })) => {
+                // The replay's text needs no prefix: it is a whole sentence about the first violation.
+                let text = if check.is_of_all_properties() {
+                    message.clone()
+                } else {
+                    format!("{check}: {message}")
+                };
+                (text, worst.by_ref().skip(1).map(name).collect())
+            }
+        };
+        RunVerdict { verdict, headline, also_failed, checks }
+    }
+
+    /// Returns the headline, and the other checks that failed.
+    pub fn summary(&self) -> String {
+        match &self.also_failed[..] {
+            [] => self.headline.clone(),
+            others => format!("{}; also failed: {}", self.headline, others.join(", ")),
+        }
+    }
+
+    /// Returns the result of a check, if it was run.
+    pub fn of_check(&self, check: &Check) -> Option<&CheckResult> {
+        self.checks.iter().find(|result| result.check == *check)
+    }
+}
+
+/// Names the first faults of a run, for the end of a sentence.
+fn after_faults(analysis: &Analysis) -> String {
+    let faults = analysis.fault_windows.iter().take(CAUSES_MAX).map(|window| format!("`{}`", window.change));
+    faults
+        .reduce(|all, fault| format!("{all}, {fault}"))
+        .map_or(String::new(), |faults| format!(", after {faults}"))
+}
+
+/// Checks that the scenario was carried out, and that its expectations were met.
+fn scenario(record: &Record, expected: &[Violation], checks: &[CheckResult]) -> CheckResult {
+    let check = Check::Scenario;
+    if let Some(failure) = &record.stopped {
+        let verdict = if failure.exit == exit::INCOMPLETE { Verdict::Incomplete } else { Verdict::Error };
+        return check.result(verdict, format!("stopped: {failure}"));
+    }
+    let all = &record.expectations;
+    if let Some(failed) = all.iter().find(|checked| !checked.holds && checked.differs.is_none()) {
+        return check.result(
+            Verdict::Unexpected,
+            format!("`{}` was not true after {} ms", failed.expect, failed.after_ms),
+        );
+    }
+    if !record.is_ended() {
+        return check.result(Verdict::Incomplete, "it has not been played to its end");
+    }
+    if let Some(violation) =
+        expected.iter().find(|violation| !checks.iter().any(|result| result.shows(**violation)))
+    {
+        return check.result(
+            Verdict::Unexpected,
+            format!("expected a violation of {}, but found none", violation.name()),
+        );
+    }
+    let met = all.iter().filter(|checked| checked.holds).count();
+    check.passed(match all.iter().find_map(|checked| checked.differs.as_ref()) {
+        Some(why) => format!("{met} of {} expectations were met: {why}", all.len()),
+        None => format!("all {met} expectations were met"),
+    })
+}

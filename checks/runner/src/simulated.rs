@@ -1,0 +1,400 @@
+//! Servers in a simulated world, in virtual time.
+//!
+//! The world stands still except while a run [sleeps](Backend::sleep) or waits for a response. While time passes,
+//! clients work and servers are sampled as often as real ones.
+
+mod advance;
+mod clients;
+pub mod host_bugs;
+mod measure;
+pub mod spec;
+pub mod workers;
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use parking_lot::{Mutex, MutexGuard};
+use raftlab_core::{Change, NodeId, Span};
+use raftlab_judge::journals::Recorder;
+use raftlab_node::api::StatusDocument;
+use raftlab_node::chaos::{Direction, DiskFault, LinkFault};
+use raftlab_node::load::STOP_TIMEOUT;
+use raftlab_node::replica::Observer;
+use raftlab_scenario::{DataFault, Injection, Load, Measure, Proposal};
+pub use raftlab_sim::server::CLUSTER;
+use raftlab_sim::server::Server;
+use raftlab_sim::{ClientId, ClientRequest, ClientResponse, Durations, JoinMode, World, WorldObserver};
+use raftlab_units::{Failure, micros};
+
+use self::advance::Inner;
+use self::clients::Crew;
+use self::workers::request;
+use crate::backend::{Backend, LogRepair, Pending, Request, ready};
+use crate::cluster::Cluster;
+use crate::play::play;
+use crate::record::measured::Sample;
+use crate::record::{Fact, Journals, Run, Setup};
+use crate::recording::{Listener, Recording};
+
+/// Name of this backend.
+pub const NAME: &str = "sim";
+
+/// Timeout of a membership change whose outcome is recorded or awaited.
+const CHANGE_TIMEOUT: Span = Span(2_000_000);
+
+/// Timeout of a membership change whose outcome is ignored.
+const PROPOSAL_TIMEOUT: Span = Span(1_000_000);
+
+/// A simulated world, and the clients in it.
+#[derive(Debug)]
+pub struct Simulated {
+    run: Arc<Recording>,
+    inner: Mutex<Inner>,
+    recorder: Recorder,
+}
+
+/// Records the inputs of every core, unless the run has no journals.
+#[derive(Debug)]
+struct Inputs(Option<Recorder>);
+
+impl WorldObserver for Inputs {
+    fn server_started(&mut self, server: NodeId, _: u64, real: &Arc<AtomicU64>) -> Option<Box<dyn Observer>> {
+        Some(self.0.as_ref()?.start(server, real))
+    }
+
+    fn server_ended(&mut self, _: NodeId, _: u64, _: bool) {}
+}
+
+/// Plays the scenario of a run in the simulator, from its first line to its end.
+///
+/// # Errors
+///
+/// If the flags of the servers are invalid, or no leader is elected at the start. A line that cannot be carried out is no
+/// error here: it is in the record.
+pub fn simulate(setup: Setup) -> Result<Run, Failure> {
+    simulate_with(setup, Box::new(|_| {}))
+}
+
+/// Does the same as [`simulate`], and shows each entry to a listener as it is recorded.
+///
+/// # Errors
+///
+/// Those of [`simulate`].
+pub fn simulate_with(setup: Setup, listener: Listener) -> Result<Run, Failure> {
+    let cluster = cluster(setup, listener, u64::MAX)?;
+    let run = async {
+        cluster.bootstrap().await?;
+        play(&cluster).await;
+        cluster.shut_down().await
+    };
+    run.now_or_never()
+        .unwrap_or_else(|| Err(Failure::internal("a simulation without a limit has reached it")))
+}
+
+/// Creates a simulated cluster whose servers are not running yet. Its futures are ready at once, so they need no runtime.
+/// Only after `steps_max` steps of the simulator time stands still, and a [sleep](Backend::sleep) never ends.
+///
+/// # Errors
+///
+/// If the flags of the servers are invalid.
+pub fn cluster(setup: Setup, listener: Listener, steps_max: u64) -> Result<Cluster, Failure> {
+    let recorder = Recorder::default();
+    let inputs = Box::new(Inputs(setup.is_recorded.then(|| recorder.clone())));
+    let (without, flags) = spec::without(&setup.flags)?;
+    let world = World::new(setup.seed, spec::spec(&flags)?, Durations::default(), inputs);
+    let mut world = host_bugs::weaken(world, without);
+    world.limit_events(steps_max);
+    let clock = Arc::clone(world.clock());
+    let run = Arc::new(Recording::new(setup, Box::new(move || clock.load(Ordering::Relaxed)), listener));
+    let inner = Inner {
+        operator: world.client(None),
+        world,
+        crew: None,
+        measured: None,
+        requests: BTreeMap::new(),
+        sample_at: 0,
+        stops: 0,
+        steps_max,
+    };
+    Cluster::new(Arc::clone(&run), Box::new(Simulated { run, inner: Mutex::new(inner), recorder }))
+}
+
+/// Injects a fault into a world. Returns details for people, which may be empty, or `None` if the fault had no effect.
+/// The client `operator` requests membership changes and leadership transfers.
+pub fn inject(world: &mut World, operator: ClientId, injection: &Injection) -> Option<String> {
+    let had_effect = match injection {
+        Injection::Kill(server) => world.kill(*server),
+        Injection::CutPower(server) => {
+            world.cut_power(*server);
+            true
+        }
+        Injection::Pause(server, lasts) => world.pause(*server, Span(micros(*lasts))),
+        Injection::Link(from, to, fault) => {
+            world.set_link(*from, *to, *fault);
+            true
+        }
+        Injection::Disk(server, fault) => {
+            world.set_disk(*server, *fault);
+            true
+        }
+        Injection::FailWrite(server) => {
+            world.fail_write(*server);
+            true
+        }
+        Injection::ClockRate(server, percent) => {
+            #[expect(
+                clippy::cast_possible_truncation,
+                clippy::cast_sign_loss,
+                reason = "at most 10,000 percent"
+            )]
+            let rate_ppm = (percent.max(0.0) * 10_000.0).round() as u64;
+            world.set_clock(*server, rate_ppm);
+            true
+        }
+        Injection::ClockJump(server, ms) => {
+            world.jump_clock(*server, ms.saturating_mul(1000));
+            true
+        }
+        // The new disk has no faults. That the files move makes no difference here.
+        Injection::MoveLog(server, _) => {
+            world.set_disk(*server, DiskFault::default());
+            true
+        }
+        Injection::Data(server, DataFault::Rot(damage)) => {
+            return world.damage_log(*server, *damage).map(|(file, at)| format!("{file}, byte {at}"));
+        }
+        Injection::Data(server, DataFault::Wipe) => world.wipe_disk(*server),
+        Injection::Data(server, DataFault::Copy) => {
+            world.copy_disk(*server);
+            true
+        }
+        Injection::Data(server, DataFault::Restore) => world.restore_disk(*server),
+        Injection::Deliver(from, to, place) => world.deliver_early(*from, *to, place - 1),
+        Injection::Drop(from, to, place) => world.lose(*from, *to, place - 1),
+        Injection::Timeout(server) => world.fire_election_timer(*server),
+        Injection::Propose(proposal) => {
+            if let Proposal::Add(server) = proposal {
+                if world.server(*server).is_none() {
+                    world.add(*server, JoinMode::Joining);
+                }
+                // Adding the server is proposed even if it fails to start.
+                let _ = world.start(*server);
+            }
+            world.request_with_timeout(operator, change_request(*proposal), PROPOSAL_TIMEOUT);
+            true
+        }
+        Injection::Heal => {
+            world.heal();
+            true
+        }
+    };
+    had_effect.then(String::new)
+}
+
+/// Explains why a fault had no effect.
+fn no_effect(injection: &Injection) -> String {
+    match injection {
+        Injection::Deliver(from, to, place) | Injection::Drop(from, to, place) => {
+            let messages =
+                if *place == 1 { "no message".into() } else { format!("fewer than {place} messages") };
+            format!(
+                "{messages} from {from} to {to} on the way: change the `wait` before this line, or keep messages on the \
+                 way for longer with `link {from} {to} delay 300ms`"
+            )
+        }
+        Injection::Data(server, DataFault::Restore) => {
+            format!("there is no copy: `copy-disk {server}` first")
+        }
+        Injection::Timeout(server) => format!("the election timer of {server} is not running"),
+        _ => "this fault had no effect: the server is not running, or has no log yet".to_string(),
+    }
+}
+
+fn change_request(proposal: Proposal) -> ClientRequest {
+    match proposal {
+        Proposal::Add(server) => ClientRequest::Change(Change::AddLearner(server)),
+        Proposal::Promote(server) => ClientRequest::Change(Change::Promote(server)),
+        Proposal::Remove(server) => ClientRequest::Change(Change::Remove(server)),
+        Proposal::MoveLeader(server) => ClientRequest::Transfer(server),
+    }
+}
+
+impl Simulated {
+    fn inner(&self) -> MutexGuard<'_, Inner> {
+        self.inner.lock()
+    }
+
+    fn status_of(&self, server: NodeId) -> Option<StatusDocument> {
+        let inner = self.inner();
+        let metrics = inner.world.server(server)?.metrics(inner.world.now())?;
+        Some(metrics.document())
+    }
+
+    /// Cuts a link at the receiver too, or repairs it there. So when a link is cut, messages already on their way are
+    /// lost, as between real processes. Does nothing for other faults.
+    fn cut_at_receiver(&self, injection: &Injection) {
+        if let Injection::Link(from, to, fault) = injection
+            && let Some(receiver) = self.inner().world.server(*to)
+        {
+            receiver.links.set(*from, Direction::In, LinkFault { cut: fault.cut, ..LinkFault::default() });
+        }
+    }
+}
+
+impl Backend for Simulated {
+    fn add(&self, server: NodeId, join: JoinMode) -> Result<Option<SocketAddr>, Failure> {
+        self.inner().world.add(server, join);
+        Ok(None)
+    }
+
+    fn set_initial_voters(&self, server: NodeId, voters: Vec<NodeId>) {
+        self.inner().world.set_join_mode(server, JoinMode::InitialVoters(voters));
+    }
+
+    fn set_flags(&self, flags: &[String]) -> Result<(), Failure> {
+        self.inner().world.set_spec(spec::spec(&spec::without(flags)?.1)?);
+        Ok(())
+    }
+
+    fn is_up(&self, server: NodeId) -> bool {
+        self.inner().world.server(server).is_some_and(Server::is_up)
+    }
+
+    fn incarnation(&self, server: NodeId) -> Option<u64> {
+        self.inner().world.server(server).map(|server| server.incarnations)
+    }
+
+    fn start(&self, server: NodeId) -> Result<(), Failure> {
+        self.inner()
+            .world
+            .start(server)
+            .map_err(|error| Failure::data(format!("{server} did not start: {error}")))
+    }
+
+    fn await_start(&self, _: NodeId) -> Pending<'_, Result<(), Failure>> {
+        ready(Ok(()))
+    }
+
+    fn stop(&self, server: NodeId) -> Pending<'_, bool> {
+        ready(self.inner().world.stop(server))
+    }
+
+    fn inject(&self, injection: Injection) -> Pending<'_, Result<Option<String>, Failure>> {
+        let details = {
+            let mut inner = self.inner();
+            let operator = inner.operator;
+            inject(&mut inner.world, operator, &injection)
+        };
+        self.cut_at_receiver(&injection);
+        let details = details.ok_or_else(|| Failure::data(no_effect(&injection)));
+        ready(details.map(|details| (!details.is_empty()).then_some(details)))
+    }
+
+    fn status(&self, server: NodeId, _: Duration) -> Pending<'_, Option<StatusDocument>> {
+        ready(self.status_of(server))
+    }
+
+    fn has_repaired(&self, server: NodeId, repair: LogRepair) -> Pending<'_, bool> {
+        self.inner().read_metrics(&self.run, server);
+        let pages = self.run.pages();
+        ready(pages.get(&server.to_string()).is_some_and(|page| repair.is_counted_in(page)))
+    }
+
+    fn read_metrics(&self, server: NodeId) -> Pending<'_, ()> {
+        self.inner().read_metrics(&self.run, server);
+        ready(())
+    }
+
+    fn read<'a>(&'a self, server: NodeId, key: &'a str) -> Pending<'a, Option<Option<String>>> {
+        let inner = self.inner();
+        let node = inner.world.server(server).and_then(Server::node);
+        let value = |node: &raftlab_node::node::Node| {
+            let pair = node.store().get(key.as_bytes());
+            pair.map(|pair| String::from_utf8_lossy(&pair.value.0).into_owned())
+        };
+        ready(node.map(value))
+    }
+
+    fn submit(&self, name: &str, asked: Request) -> Result<(), Failure> {
+        let mut inner = self.inner();
+        let number = self.run.begin_request(name, &asked);
+        let client = match &asked {
+            Request::Operation { key, action, to } => {
+                let client = inner.world.client(*to);
+                let request = match request(key, action) {
+                    // A request to one server is not repeated: it may have been executed.
+                    ClientRequest::Execute(operation) if to.is_some() => {
+                        ClientRequest::ExecuteOnce(operation)
+                    }
+                    other => other,
+                };
+                inner.world.request(client, request);
+                client
+            }
+            Request::Change(proposal) => {
+                let client = inner.world.client(None);
+                inner.world.request_with_timeout(client, change_request(*proposal), CHANGE_TIMEOUT);
+                client
+            }
+        };
+        inner.requests.insert(client, (number, asked));
+        Ok(())
+    }
+
+    fn change(&self, proposal: Proposal) -> Pending<'_, Result<(), String>> {
+        let mut inner = self.inner();
+        let operator = inner.operator;
+        inner.world.request_with_timeout(operator, change_request(proposal), CHANGE_TIMEOUT);
+        ready(match inner.advance(&self.run, u64::MAX, Some(operator)) {
+            Some(ClientResponse::NotDone(why) | ClientResponse::Unknown(why)) => Err(why),
+            _ => Ok(()),
+        })
+    }
+
+    fn start_load(&self, load: &Load) -> Result<(), Failure> {
+        let mut inner = self.inner();
+        let crew = Crew::begin(&mut inner.world, &self.run, load);
+        inner.crew = Some(crew);
+        Ok(())
+    }
+
+    fn stop_load(&self) -> Pending<'_, ()> {
+        let mut inner = self.inner();
+        if let Some(crew) = &mut inner.crew {
+            crew.is_ending = true;
+        }
+        let until = inner.world.now().0 + micros(STOP_TIMEOUT);
+        inner.advance(&self.run, until, None);
+        if let Some(crew) = inner.crew.take() {
+            crew.end(inner.world.now().0, &self.run);
+        }
+        ready(())
+    }
+
+    fn measure<'a>(
+        &'a self,
+        measure: &'a Measure,
+        window: u64,
+        missing: Range<u32>,
+    ) -> Pending<'a, Result<Sample, Failure>> {
+        let plan = crate::cluster::measure::plan(measure, self.run.setup.seed.wrapping_add(window));
+        ready(self.fill(&plan, missing).and_then(|()| self.measure_window(measure, &plan)))
+    }
+
+    fn sleep(&self, time: Duration) -> Pending<'_, ()> {
+        let mut inner = self.inner();
+        let until = inner.world.now().0 + micros(time);
+        inner.advance(&self.run, until, None);
+        if inner.is_exhausted() { Box::pin(std::future::pending()) } else { ready(()) }
+    }
+
+    fn finish(&self) -> Result<Journals, Failure> {
+        self.run.add(Fact::Fingerprint(self.inner().world.fingerprint()));
+        Ok(if self.run.setup.is_recorded { Journals::Inputs(self.recorder.take()) } else { Journals::None })
+    }
+}

@@ -1,0 +1,145 @@
+//! What happens while virtual time passes: clients receive responses, servers are sampled, and events are recorded.
+
+use std::collections::BTreeMap;
+
+use raftlab_core::{NodeId, Time};
+use raftlab_node::event::EventKind;
+use raftlab_node::load::Report;
+use raftlab_node::metrics;
+use raftlab_node::operation::Outcome;
+use raftlab_node::peers::server_name;
+use raftlab_observe::EventLine;
+use raftlab_sim::{ClientId, ClientResponse, FinishedRequest, World};
+
+use super::clients::Crew;
+use super::workers::{Workers, outcome, reason};
+use crate::backend::Request;
+use crate::record::{Fact, Samples, ServerFailure};
+use crate::recording::{Recording, SAMPLES_EVERY_US};
+
+/// A world and its clients.
+#[derive(Debug)]
+pub struct Inner {
+    pub world: World,
+    /// Clients of the current load.
+    pub crew: Option<Crew>,
+    /// Clients of the current measurement, and their results so far.
+    pub measured: Option<(Workers, Report)>,
+    /// Requests that a scenario sent one by one, with their numbers.
+    pub requests: BTreeMap<ClientId, (u64, Request)>,
+    /// Client that changes the membership.
+    pub operator: ClientId,
+    /// Time of the next samples.
+    pub sample_at: u64,
+    /// Number of times that the world was stopped to look at it. That takes time even if it has no events.
+    pub stops: u64,
+    /// Maximum number of stops and events together.
+    pub steps_max: u64,
+}
+
+impl Inner {
+    /// Returns whether the simulation has reached its limit.
+    pub fn is_exhausted(&self) -> bool {
+        self.stops + self.world.events() >= self.steps_max
+    }
+
+    /// Lets time pass until `until`, or until the awaited client has a response, which is returned.
+    pub fn advance(
+        &mut self,
+        run: &Recording,
+        until: u64,
+        awaited: Option<ClientId>,
+    ) -> Option<ClientResponse> {
+        loop {
+            self.stops += 1;
+            if self.is_exhausted() {
+                return awaited
+                    .map(|_| ClientResponse::Unknown("the simulation has reached its limit".into()));
+            }
+            if let Some((workers, _)) = &mut self.measured {
+                workers.tick(&mut self.world);
+            }
+            let crew = self.crew.as_ref().map_or(u64::MAX, Crew::next_at);
+            let stop = until.min(self.sample_at).min(crew).max(self.world.now().0);
+            if let Some(finished) = self.world.run(Time(stop)) {
+                self.record_events(run);
+                if Some(finished.client) == awaited {
+                    return Some(finished.response);
+                }
+                if let Some((number, request)) = self.requests.remove(&finished.client) {
+                    end_request(run, number, &request, &finished);
+                } else if let Some((workers, report)) = &mut self.measured {
+                    workers.receive(&finished).inspect(|operation| report.count(operation, None));
+                } else if let Some(crew) = &mut self.crew {
+                    crew.receive(&mut self.world, run, &finished);
+                }
+                continue;
+            }
+            self.record_events(run);
+            let now = self.world.now().0;
+            if now >= self.sample_at {
+                self.sample_at = now + SAMPLES_EVERY_US;
+                self.sample(run);
+            }
+            if let Some(crew) = &mut self.crew {
+                crew.tick(&mut self.world, run);
+            }
+            if let Some(crew) = self.crew.take_if(|crew| crew.is_over()) {
+                crew.end(now, run);
+            }
+            if now >= until {
+                return None;
+            }
+        }
+    }
+
+    fn sample(&mut self, run: &Recording) {
+        let samples = run.setup.samples;
+        let now = self.world.now();
+        let is_new_second = now.0 % 1_000_000 < SAMPLES_EVERY_US;
+        if samples == Samples::None || (samples == Samples::Status && !is_new_second) {
+            return;
+        }
+        for server in run.servers() {
+            let numbers = self.world.server(server).and_then(|server| server.metrics(now));
+            let answer = numbers.and_then(|numbers| {
+                let status = numbers.document();
+                let page = if samples == Samples::All { metrics::page(numbers).ok()? } else { String::new() };
+                Some((status, page))
+            });
+            run.add_sample(server, answer);
+        }
+    }
+
+    /// Records the current metrics of a server.
+    pub fn read_metrics(&self, run: &Recording, name: NodeId) {
+        if let Some(server) = self.world.server(name) {
+            run.fault_counts().update(name, 1, &server.fired.counts());
+            let numbers = server.metrics(self.world.now());
+            if let Some(page) = numbers.and_then(|numbers| metrics::page(numbers).ok()) {
+                run.pages().insert(name.to_string(), page);
+            }
+        }
+    }
+
+    fn record_events(&mut self, run: &Recording) {
+        for event in self.world.take_events() {
+            if let (EventKind::Ended { .. }, Ok(server)) = (&event.kind, server_name(&event.server)) {
+                let incarnation = self.world.server(server).map(|server| server.incarnations);
+                let text = format!("{server} ended by itself: {event}");
+                run.add_failure(run.now(), server, ServerFailure::Ended, text, incarnation);
+            }
+            run.add(Fact::Event(EventLine { at_us: event.unix_us, event }));
+        }
+    }
+}
+
+fn end_request(run: &Recording, number: u64, request: &Request, finished: &FinishedRequest) {
+    let outcome = match (request, &finished.response) {
+        (Request::Operation { action, .. }, response) => outcome(action, response),
+        (Request::Change(_), ClientResponse::NotDone(_)) => Outcome::Failed,
+        (Request::Change(_), ClientResponse::Unknown(_)) => Outcome::Unknown,
+        (Request::Change(_), _) => Outcome::Done,
+    };
+    run.end_request(number, finished.at.0, (outcome, reason(&finished.response)));
+}

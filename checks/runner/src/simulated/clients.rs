@@ -1,0 +1,91 @@
+//! The clients of a load in a simulated world.
+
+use raftlab_scenario::Load;
+use raftlab_sim::{FinishedRequest, World};
+use raftlab_units::micros;
+
+use super::workers::Workers;
+use crate::recording::{Recording, Tally};
+
+/// A second in microseconds.
+const SECOND_US: u64 = 1_000_000;
+
+/// The clients of a load, and the figures of the current second.
+#[derive(Debug)]
+pub struct Crew {
+    workers: Workers,
+    tally: Tally,
+    /// End of the current second.
+    second_at: u64,
+    /// Time at which the clients stop. `None` if the load has no duration, or if this time has passed.
+    ends_at: Option<u64>,
+    /// Whether the load has a duration.
+    is_timed: bool,
+    /// Whether the clients send no new requests.
+    pub is_ending: bool,
+}
+
+impl Crew {
+    /// Starts the clients.
+    pub fn begin(world: &mut World, run: &Recording, load: &Load) -> Crew {
+        let now = world.now().0;
+        let mut workers = Workers::default();
+        workers.add(world, &run.plan(load), &[]);
+        Crew {
+            workers,
+            tally: Tally::default(),
+            second_at: now + SECOND_US,
+            ends_at: load.lasts.map(|lasts| now + micros(lasts)),
+            is_timed: load.lasts.is_some(),
+            is_ending: false,
+        }
+    }
+
+    /// Returns the time of the next [`tick`](Crew::tick).
+    pub fn next_at(&self) -> u64 {
+        let begins = if self.is_ending { u64::MAX } else { self.workers.next_at() };
+        begins.min(self.second_at).min(self.ends_at.unwrap_or(u64::MAX))
+    }
+
+    /// Sends the requests that are due, and records the second if it has ended.
+    pub fn tick(&mut self, world: &mut World, run: &Recording) {
+        let now = world.now().0;
+        if now >= self.second_at {
+            self.second_at = now + SECOND_US;
+            run.add_second(std::mem::take(&mut self.tally).second(now));
+        }
+        if self.ends_at.is_some_and(|at| now >= at) {
+            (self.is_ending, self.ends_at) = (true, None);
+        }
+        if !self.is_ending {
+            self.workers.tick(world);
+        }
+    }
+
+    /// Returns whether the load's duration is over, and all responses have arrived.
+    pub fn is_over(&self) -> bool {
+        self.is_ending && self.is_timed && self.workers.are_idle()
+    }
+
+    /// Records a response, if it is for one of these clients. Then sends the requests that are due.
+    pub fn receive(&mut self, world: &mut World, run: &Recording, finished: &FinishedRequest) {
+        if let Some(operation) = self.workers.receive(finished) {
+            self.tally.count(&operation);
+            run.add_operation(operation);
+        }
+        self.tick(world, run);
+    }
+
+    /// Stops the clients. Requests still in progress are recorded: reads as failed, all others with an unknown outcome.
+    pub fn end(mut self, now: u64, run: &Recording) {
+        for operation in self.workers.end(now) {
+            self.tally.count(&operation);
+            run.add_operation(operation);
+        }
+        let second = self.tally.second(now);
+        if !second.is_empty() {
+            run.add_second(second);
+        }
+        run.end_load();
+    }
+}

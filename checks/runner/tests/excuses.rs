@@ -1,0 +1,141 @@
+//! What the verdict of a scenario excuses: each excuse with its fault, and without it.
+
+use raftlab_core::NodeId;
+use raftlab_judge::journals::{self, FindingKind, ReplayFinding};
+use raftlab_node::operation::Action;
+use raftlab_runner::record::Change;
+use raftlab_runner::report::{Check, Replay, replay};
+use raftlab_runner::{Journals, Report, Run, Verdict};
+use raftlab_scenario::{Command, DataFault, Fault};
+
+use super::{START, built_in, judge, run};
+
+fn verdict(run: &Run) -> Verdict {
+    judge(run).verdict.verdict
+}
+
+/// Returns the verdict of a run, and the one that it would have if the servers had done the same without some changes.
+fn with_and_without(script: &str, is_forgotten: impl Fn(&Change) -> bool) -> (Verdict, Verdict) {
+    let mut run = run(script);
+    let with = verdict(&run);
+    run.record.changes.retain(|change| !is_forgotten(change));
+    (with, verdict(&run))
+}
+
+#[test]
+fn only_a_damaged_log_excuses_a_refusal_to_start() {
+    let rot = "stop n3\n".to_string() + &"rot-disk n3\n".repeat(8);
+    let script = format!("up 3\n{START}{rot}try start n3\nexpect n3 down within 1s\n");
+    let is_rot = |change: &Change| matches!(change.fault(), Some(Fault::Data(_, DataFault::Rot(_))));
+    assert_eq!(with_and_without(&script, is_rot), (Verdict::Verified, Verdict::Error));
+}
+
+#[test]
+fn only_a_replaced_disk_excuses_lost_data() {
+    let old_copy = "stop n3\ncopy-disk n3\nstart n3\nput x 2\nwait 2s\nstop n3\nrestore-disk n3";
+    for loss in ["stop n3\nwipe-disk n3", old_copy] {
+        let script = format!("up 3\n{START}{loss}\nstart n3\nexpect n3 down within 1s\n");
+        assert_eq!(
+            with_and_without(&script, Change::replaces_disk),
+            (Verdict::Verified, Verdict::Violated),
+            "{loss}"
+        );
+    }
+}
+
+/// No peer can tell, so the server runs, and the fault is no excuse.
+#[test]
+fn lost_data_of_a_server_that_takes_part_is_a_violation() {
+    let sole = format!("up 1\n{START}stop n1\nwipe-disk n1\nstart n1\nwait 3s\n");
+    let all =
+        format!("up 3\n{START}cut-power all\nwipe-disk n1\nwipe-disk n2\nstart n1\nstart n2\nwait 3s\n");
+    for script in [sole, all] {
+        assert_eq!(verdict(&run(&script)), Verdict::Violated, "{script}");
+    }
+}
+
+#[test]
+fn only_a_failed_write_excuses_the_end_of_a_process() {
+    let script = format!("up 3\n{START}fail-write n3\nput x 2\nexpect n3 down within 1s\n");
+    let is_failed_write = |change: &Change| matches!(change.fault(), Some(Fault::FailWrite(_)));
+    assert_eq!(with_and_without(&script, is_failed_write), (Verdict::Verified, Verdict::Error));
+}
+
+#[test]
+fn only_an_edited_server_may_have_other_initial_voters() {
+    let lines = "isolate n3\nstop n3\nedit-cluster n3 n1,n2,n3,n4\nstart n3\nwait 1s";
+    let mut run = run(&format!("up 3\n{START}{lines}\n"));
+    let journals = |run: &Run| judge(run).verdict.of_check(&Check::Journals).map(|result| result.verdict);
+    assert_ne!(journals(&run), Some(Verdict::Error));
+    let is_edit = |change: &&mut Change| matches!(change.fault(), Some(Fault::EditCluster { .. }));
+    run.record.changes.iter_mut().find(is_edit).unwrap().server = Some(NodeId(2));
+    assert_eq!(journals(&run), Some(Verdict::Error));
+}
+
+#[test]
+fn only_a_fault_excuses_a_violation() {
+    let verdicts = with_and_without(built_in("lease"), |change| !change.is_reconfiguration());
+    assert_eq!(verdicts, (Verdict::ViolatedAsExpected, Verdict::Violated));
+}
+
+#[test]
+fn an_expected_violation_excuses_no_other_finding() {
+    let Run { record, journals: Journals::Inputs(inputs), .. } = run(built_in("bypassed")) else { panic!() };
+    for (kind, verdict) in [
+        (FindingKind::Violated, Verdict::ViolatedAsExpected),
+        (FindingKind::Refused, Verdict::Error),
+        (FindingKind::Diverged, Verdict::Violated),
+    ] {
+        let mut replayed = journals::judge(&inputs, &replay::options(&record));
+        replayed.findings.push(ReplayFinding {
+            kind,
+            position: None,
+            property: None,
+            message: "later".into(),
+        });
+        let history = replay::history(&record, None);
+        assert_eq!(
+            Report::of(record.clone(), Some(Replay::of(replayed)), Some(history)).verdict.verdict,
+            verdict
+        );
+    }
+}
+
+#[test]
+fn only_a_fault_excuses_a_write_that_times_out() {
+    let lines = "load 4 clients reads 1:9 rate 100\nwait 1s\nisolate n1\nisolate n2\nwait 5s";
+    assert_eq!(
+        with_and_without(&format!("up 3\n{START}{lines}\n"), |_| true),
+        (Verdict::Verified, Verdict::Incomplete)
+    );
+}
+
+#[test]
+fn a_history_is_checked_even_if_the_scenario_has_no_requests() {
+    let mut run = run(built_in("lease"));
+    let steps = &mut run.record.setup.scenario.as_mut().unwrap().steps;
+    steps.retain(|step| !matches!(step.command, Command::Operate(_) | Command::Violates(_)));
+    assert_eq!(verdict(&run), Verdict::Violated);
+}
+
+#[test]
+fn no_other_client_reaches_a_simulated_cluster() {
+    let mut run = run(&format!("up 3\n{START}get x\nwait 1s\n"));
+    run.record.history[0].action = Action::Put("2".into());
+    assert_eq!(verdict(&run), Verdict::Violated);
+}
+
+#[test]
+fn the_keys_of_a_measurement_can_be_read() {
+    let lines = "measure a reads 1:1 clients 2 keys 1 for 100ms\nget measure/0 as read\nwait 1s";
+    assert_eq!(verdict(&run(&format!("up 3\n{START}{lines}\n"))), Verdict::Verified);
+}
+
+#[test]
+fn an_expected_violation_is_never_called_verified() {
+    for name in ["lease", "bypassed"] {
+        let page = judge(&run(built_in(name))).stream();
+        assert!(page.events.iter().any(|event| event.violation.is_some()));
+        assert_eq!(page.verdict.unwrap().name, Verdict::ViolatedAsExpected);
+    }
+}

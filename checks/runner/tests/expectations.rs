@@ -1,0 +1,129 @@
+//! Every form of `expect`, in a situation in which it is nearly true.
+
+use super::{START, run};
+
+/// Returns whether the last of `lines` is true. All expectations before it must be.
+fn holds(flags: &str, lines: &str) -> bool {
+    let script = format!("up 3 {flags}\n{START}{lines}\n");
+    let checked = run(&script).record.expectations;
+    assert_eq!(checked.len(), script.matches("\nexpect ").count(), "{script}\n{checked:#?}");
+    checked.last().unwrap().holds
+}
+
+/// Checks that the last of `lines` is false, and that it becomes true after the lines `then`.
+fn nearly(flags: &str, lines: &str, then: &str) {
+    assert!(!holds(flags, lines), "wrongly true:\n{lines}");
+    let (before, expectation) = lines.rsplit_once('\n').unwrap();
+    assert!(holds(flags, &format!("{before}\n{then}\n{expectation}")), "never true:\n{lines}");
+}
+
+#[test]
+fn a_leader_must_be_in_contact_with_a_majority() {
+    nearly("", "isolate n1\nexpect leader within 500ms", "wait 5s");
+    nearly("", "pause n1 600ms\nexpect leader n1 within 500ms", "wait 200ms");
+    nearly("", "skew n1 1%\nisolate n1\nexpect leader n1 within 500ms", "skew n1 100%\nheal");
+    nearly("--check-quorum false", "isolate n1\nwait 5s\nexpect leader n1 within 1s", "heal\nmove-leader n1");
+}
+
+#[test]
+fn a_leader_without_its_last_follower_is_still_a_leader() {
+    nearly("", "kill n3\nexpect no leader within 3s", "kill n2");
+    // n1 has a majority of three, and n3 is the leader of a higher term without one.
+    let lines = "isolate n3\nstop n3\nedit-cluster n3 n3,n4\nedit-cluster n4 n3,n4\nisolate n4\nlink n3 n4 delay 1ms\n\
+                 start n3\nstart n4\nwait 6s\nkill n4\nexpect no leader within 3s";
+    nearly("--check-quorum false", lines, "kill n2");
+}
+
+#[test]
+fn a_leader_change_needs_another_leader_after_the_wait_began() {
+    let stale = "isolate n1\nwait 5s\nexpect 1 leader change within 3s";
+    nearly("--check-quorum false", stale, "heal\nwait 1s\npropose move-leader n1");
+    assert!(holds("", "isolate n1\nexpect 1 leader change within 8s"));
+    assert!(!holds("", "isolate n1\nexpect 2 leader changes within 8s"));
+}
+
+#[test]
+fn a_leader_that_is_elected_again_is_neither_a_change_nor_the_same() {
+    // n2 deposes n1, but lacks an entry, so only n1 can win.
+    let again = "kill n3\nisolate n2\nput x 2 to n1\nwait 200ms\nheal\ntimeout n2\n";
+    let (flags, change) = ("--pre-vote false", "expect 1 leader change within 20s");
+    nearly(flags, &format!("{again}{change}"), "wait 20s\npropose move-leader n2");
+    nearly(flags, &format!("{again}expect same leader for 20s"), "wait 20s");
+}
+
+#[test]
+fn a_deposed_leader_is_not_a_second_leader() {
+    let lines = "link n2 n1 drop 100% one-way\nlink n3 n1 drop 100% one-way\npropose move-leader n2\n\
+                 expect two leaders at once within 3s";
+    let then = "heal\nwait 1s\nmove-leader n1\nisolate n3\nstop n3\nedit-cluster n3 n3\nstart n3";
+    nearly("", lines, then);
+}
+
+#[test]
+fn a_server_has_not_caught_up_because_all_forgot_their_commit_index() {
+    let lines = "stop n3\nput x 2 as two\nexpect two done within 2s\nstop n1\nstop n2\nstart all\nslow-disk n3 10s\n\
+                 expect all caught up within 6s";
+    nearly("", lines, "heal");
+}
+
+#[test]
+fn an_answer_that_was_already_on_its_way_is_no_success() {
+    let lines = "link n2 n1 delay 200ms one-way\nlink n3 n1 delay 200ms one-way\nload 4 clients\nwait 1100ms\n\
+                 kill n2\nkill n3\nexpect a request succeeds within 5s";
+    nearly("", lines, "start all");
+}
+
+#[test]
+fn a_name_stands_for_the_outcome_of_its_last_request() {
+    let isolated = "isolate n1\nput x 2 to n1 as two\n";
+    nearly("", &format!("{isolated}expect two done within 5s"), "wait 4s\nput x 2 as two");
+    nearly("", &format!("{isolated}expect two failed within 5s"), "kill n1\nput x 2 to n1 as two");
+    nearly("", &format!("{isolated}expect two unknown within 500ms"), "wait 4s");
+    let reused = "link n1 n2 delay 100ms\nlink n1 n3 delay 100ms\nput x 2 to n1 as two\npause n2 5s\nput x 3 to n2 as two\n\
+                  expect two done within 1s";
+    nearly("", reused, "put x 4 to n1 as two");
+}
+
+#[test]
+fn a_read_must_return_the_value() {
+    nearly(
+        "",
+        "put x 12\nwait 1s\nget x as read\nexpect read reads 1 within 1s",
+        "put x 1\nwait 1s\nget x as read",
+    );
+    nearly("", "kill n3\nget y to n3 as read\nexpect read reads nothing within 5s", "get y as read");
+}
+
+#[test]
+fn a_value_must_be_applied_by_a_running_server() {
+    nearly("", "isolate n3\nput x 2\nexpect x = 2 on all within 2s", "heal");
+    nearly("", "stall-disk n2\nstall-disk n3\nput x 2 to n1\nexpect x = 2 on n1 within 500ms", "heal");
+    nearly("", "stop n3\nexpect y = nothing on n3 within 1s", "start n3");
+    nearly("", "stop n1\nstop n2\nstop n3\nexpect y = nothing on all within 1s", "start all");
+}
+
+#[test]
+fn voters_count_when_their_configuration_is_committed() {
+    nearly("", "slow-disk n2 700ms\npropose remove n3\nexpect 2 voters within 500ms", "wait 2s");
+    nearly("", "propose add n4\nexpect 4 voters within 2s", "wait 1s\npropose promote n4");
+}
+
+#[test]
+fn a_server_is_down_when_its_process_has_ended() {
+    nearly("", "isolate n3\npause n3 5s\nexpect n3 down within 2s", "kill n3");
+    nearly("", "propose-add n4\nexpect n4 down within 1s", "start n4\nkill n4");
+}
+
+#[test]
+fn only_conflicting_entries_are_truncated() {
+    nearly("", "isolate n1\nput x 2 to n1\nwait 5s\nexpect n1 truncated within 2s", "heal");
+    let behind = "isolate n1\nwait 5s\nput x 2\nwait 1s\nheal\nexpect n1 truncated within 3s";
+    nearly("", behind, "move-leader n1\nisolate n1\nput x 3 to n1\nwait 5s\nheal");
+}
+
+#[test]
+fn a_snapshot_from_the_own_disk_is_not_installed() {
+    let load = "load 4 clients reads 1:9 rate 200 for 2s\nwait 3s\n";
+    let lines = format!("{load}stop n3\nstart n3\nexpect n3 installed a snapshot within 3s");
+    nearly("--snapshot-count 50", &lines, &format!("stop n3\n{load}start n3"));
+}

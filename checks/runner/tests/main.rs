@@ -1,0 +1,32 @@
+//! Integration tests of the runner: simulated scenarios, and reports of made-up records.
+
+mod excuses;
+mod expectations;
+mod fired;
+mod measured;
+mod observed;
+mod parts;
+mod report;
+mod scene;
+mod verdicts;
+mod view;
+
+use raftlab_runner::{Report, Run, Setup, simulate};
+use raftlab_scenario::{Scenario, library};
+
+/// Lines after which n1 leads, and all servers have applied x = 1.
+const START: &str = "move-leader n1\nexpect leader n1 within 4s\nput x 1 as one\nexpect one done within 2s\n\
+                     expect x = 1 on all within 2s\n";
+
+/// Simulates the text of a scenario.
+fn run(script: &str) -> Run {
+    simulate(Setup::new(Scenario::parse("test", script).unwrap())).unwrap()
+}
+
+fn judge(run: &Run) -> Report {
+    Report::new(run.record.clone(), &run.journals)
+}
+
+fn built_in(name: &str) -> &'static str {
+    library::SCENARIOS.iter().find(|(known, _)| *known == name).unwrap().1
+}

@@ -1,0 +1,176 @@
+//! Made-up records of real runs, from a list of faults and role changes.
+
+use std::collections::BTreeMap;
+
+use raftlab_core::{Membership, NodeId, Voters};
+use raftlab_judge::history::HistoryReport;
+use raftlab_node::chaos::FaultCount;
+use raftlab_node::event::{Event, EventKind};
+use raftlab_node::role::{Role, RoleReason};
+use raftlab_observe::{EventLine, Sample, Second};
+use raftlab_runner::record::{Change, ChangeKind, Entry, Fact, ServerFailure};
+use raftlab_runner::report::{Check, Replay};
+use raftlab_runner::{Record, Report, Setup, Verdict};
+use raftlab_scenario::{Command, Fault};
+
+/// Converts milliseconds since the start of the run to its clock.
+pub fn us(at_ms: u64) -> u64 {
+    7_000_000_000 + at_ms * 1000
+}
+
+/// A made-up run. Servers are given by their numbers.
+pub struct Scene {
+    pub record: Record,
+    seconds: u64,
+    roles: BTreeMap<u64, Role>,
+}
+
+impl Scene {
+    pub fn new(servers: u64, seconds: u64) -> Scene {
+        let mut record =
+            Record::new(Setup { backend: "udp".into(), seed: 7, ..Setup::by_hand(servers) }, us(0));
+        record.servers.extend((1..=servers).map(|server| (NodeId(server), None)));
+        Scene { record, seconds, roles: BTreeMap::new() }
+    }
+
+    /// Seven seconds with three servers: leader n1 is killed, n2 is elected, n1 restarts, n3 is isolated for a second.
+    pub fn short() -> Scene {
+        let mut scene = Scene::new(3, 7);
+        scene.elect(400, 1, 1, &[2, 3]);
+        scene.fault(2000, "kill n1");
+        scene.elect(3155, 2, 2, &[3]);
+        scene.fault(4000, "start n1");
+        scene.role(4600, 1, Role::Follower, 2);
+        scene.fault(5000, "isolate n3");
+        scene.fault(6000, "heal");
+        scene
+    }
+
+    pub fn add(&mut self, at_ms: u64, fact: Fact) {
+        self.record.add(Entry { at_us: us(at_ms), fact });
+    }
+
+    /// Injects a fault, which is a line of a scenario.
+    pub fn fault(&mut self, at_ms: u64, line: &str) {
+        match Command::parse_line(line) {
+            Ok(Some(Command::Fault(Fault::Start(Some(server))))) => {
+                self.change(at_ms, server.0, ChangeKind::Started(vec![]))
+            }
+            Ok(Some(Command::Fault(fault))) => {
+                self.add(at_ms, Fact::Change(Change::injected(us(at_ms), fault, None)))
+            }
+            other => panic!("{line}: {other:?}"),
+        }
+    }
+
+    pub fn change(&mut self, at_ms: u64, server: u64, kind: ChangeKind) {
+        self.add(at_ms, Fact::Change(Change::new(us(at_ms), NodeId(server), kind)));
+    }
+
+    pub fn fail(&mut self, at_ms: u64, server: u64, how: ServerFailure, text: &str) {
+        self.change(at_ms, server, ChangeKind::Failed(how, text.into()));
+    }
+
+    pub fn role(&mut self, at_ms: u64, server: u64, to: Role, term: u64) {
+        self.role_because(at_ms, server, to, term, RoleReason::NoMajority);
+    }
+
+    pub fn role_because(&mut self, at_ms: u64, server: u64, to: Role, term: u64, reason: RoleReason) {
+        let from = self.roles.insert(server, to).unwrap_or(Role::Follower);
+        self.event(at_ms, server, term, EventKind::Role { from, to, reason });
+    }
+
+    /// Elects a leader: the candidate wins, and the other servers follow it.
+    pub fn elect(&mut self, at_ms: u64, leader: u64, term: u64, others: &[u64]) {
+        self.role(at_ms, leader, Role::Candidate, term);
+        self.role(at_ms + 45, leader, Role::Leader, term);
+        for (server, at_ms) in others.iter().zip((at_ms + 50..).step_by(3)) {
+            self.role(at_ms, *server, Role::Follower, term);
+            self.event(at_ms, *server, term, EventKind::Leader { leader: format!("n{leader}") });
+        }
+    }
+
+    /// Lets a server report a configuration of the voters n1 to n3, and these learners.
+    pub fn members(&mut self, at_ms: u64, server: u64, term: u64, learners: &[u64], since: u64) {
+        let members = Membership::of(Voters::new((1..=3).map(NodeId)))
+            .with_learners(learners.iter().copied().map(NodeId));
+        self.event(at_ms, server, term, EventKind::Members { members, since: Some(since) });
+    }
+
+    pub fn event(&mut self, at_ms: u64, server: u64, term: u64, kind: EventKind) {
+        let event = Event { unix_us: us(at_ms), server: format!("n{server}"), term, kind };
+        self.add(at_ms, Fact::Event(EventLine { at_us: us(at_ms), event }));
+    }
+
+    /// Returns the record without its end, with samples and a load that fit the events so far.
+    pub fn aborted(mut self) -> Record {
+        self.record.sort();
+        for server in self.record.server_names() {
+            let changes: Vec<_> =
+                self.record.changes.iter().filter(|change| change.is_at(&server)).cloned().collect();
+            let events = self.record.monitoring.events.iter().filter(|line| line.event.server == server);
+            let roles: Vec<_> =
+                events.filter_map(|line| Some((line.at_us, line.role()?, line.event.term))).collect();
+            for at_ms in (200..=self.seconds * 1000).step_by(200) {
+                let last = changes
+                    .iter()
+                    .rfind(|change| change.at_us < us(at_ms) && (change.is_start() || change.is_down()));
+                let started_us = last.map_or(us(0), |change| change.at_us);
+                let role = roles.iter().rfind(|(at_us, ..)| *at_us <= us(at_ms)).copied();
+                let (since_us, role, term) = role.unwrap_or((0, Role::Follower, 0));
+                let role = if since_us < started_us { Role::Follower } else { role };
+                let mut sample = sample(at_ms, &server, role, term, (us(at_ms) - started_us) / 1000);
+                if last.is_some_and(Change::is_down) {
+                    sample = Sample::silent(us(at_ms), server.clone());
+                }
+                self.add(at_ms, Fact::Sample(Box::new(sample)));
+            }
+        }
+        for at_ms in (1000..=self.seconds * 1000).step_by(1000) {
+            self.add(at_ms, Fact::Second(Second { at_us: us(at_ms), done: at_ms / 10, ..Second::default() }));
+        }
+        self.record.sort();
+        self.record
+    }
+
+    /// Returns the record of a run that was shut down in order.
+    pub fn ended(self) -> Record {
+        let (at_us, mut record) = (us(self.seconds * 1000), self.aborted());
+        let fired = vec![FaultCount { fault: "kill n1 (kill)".into(), fired: 1 }];
+        record.add(Entry { at_us, fact: Fact::End { fired, operations: 0 } });
+        record
+    }
+}
+
+/// Returns a sample of a server whose CPU time grows with its commitIndex.
+pub fn sample(at_ms: u64, server: &str, role: Role, term: u64, commit: u64) -> Sample {
+    let (role, term, cpu_seconds) = (Some(role), Some(term), Some(raftlab_units::format::float(commit)));
+    Sample {
+        reachable: true,
+        role,
+        term,
+        commit: Some(commit),
+        cpu_seconds,
+        ..Sample::silent(us(at_ms), server.into())
+    }
+}
+
+/// Returns the result of a replay that found nothing.
+pub fn replay() -> Replay {
+    Replay {
+        checks: vec![Check::Replay.passed("equal"), Check::Property("Log Matching").passed("always")],
+        ..Replay::default()
+    }
+}
+
+/// Returns the result of checking a good history.
+pub fn history() -> HistoryReport {
+    let (summary, added) = ("linearizable".into(), Vec::new());
+    HistoryReport { verdict: Verdict::Verified, summary, operations: 18, writes: 9, evidence: None, added }
+}
+
+/// Judges a record whose journals and history are good.
+pub fn report(mut record: Record) -> Report {
+    record.sort();
+    Report::of(record, Some(replay()), Some(history()))
+}

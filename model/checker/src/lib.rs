@@ -9,12 +9,12 @@
 //! | [`gallery`] | the rules of Raft that can be disabled, and what breaks without each of them |
 //! | [`search`], [`walk`], [`mod@shrink`] | exhaustive search, random walks, and how to shorten what they find |
 //! | [`story`], [`trace`] | one execution, step by step, and the file that records it |
-//! | [`stream`], [`render`] | an execution as events for the viewer, as text, or as a picture |
+//! | [`explain`], [`stream`] | a step in plain words, and an execution as the events that the viewer draws |
 
 pub mod catalogue;
+pub mod explain;
 pub mod gallery;
 pub mod memory;
-pub mod render;
 pub mod search;
 pub mod shrink;
 pub mod story;

@@ -1,11 +1,10 @@
-//! An execution, step by step: what each server did, and why. Traces record it, and `render` draws it.
-
-mod why;
+//! An execution, step by step: what each server did, and why. Traces record it, and the viewer draws it.
 
 use raftlab_core::{Index, NodeId, Raft, Role, Standing, Timer};
-use raftlab_model::{Action, Event, RaftModel, Sent, Server, StepOutput, Tick, World, at, label};
+use raftlab_model::{Action, Event, Property, RaftModel, Sent, Server, StepOutput, Tick, World, at, label};
 
-pub use self::why::why;
+use crate::explain::{Reason, explain};
+use crate::stream::role;
 
 /// An execution of the model.
 #[derive(Clone, Debug)]
@@ -31,8 +30,15 @@ pub struct Step {
     pub done: StepOutput,
     /// State of the world after the step.
     pub after: World,
-    /// Reasons for the server's decisions, with the section of the paper.
-    pub why: Vec<String>,
+    /// Reasons for the step.
+    pub reasons: Vec<Reason>,
+}
+
+impl Step {
+    /// Returns the reasons for the server's decisions. Many steps have none.
+    pub fn decisions(&self) -> impl Iterator<Item = &str> {
+        self.reasons.iter().filter(|reason| reason.is_decision).map(|reason| reason.text.as_str())
+    }
 }
 
 impl Story {
@@ -75,16 +81,22 @@ impl Story {
         let after = model.next(before, action.clone())?;
         let done = model.explain(before, &action);
         let at = at(&action);
-        let why = at
-            .as_ref()
-            .map_or_else(Vec::new, |(id, event)| why(server(before, *id), event, server(&after, *id), &done));
-        self.steps.push(Step { label: label(&action), action, at, done, after, why });
+        let reasons = match &at {
+            Some((id, event)) => explain(server(before, *id), event, server(&after, *id), &done),
+            None => vec![Reason::context("networks can lose messages".to_string())],
+        };
+        self.steps.push(Step { label: label(&action), action, at, done, after, reasons });
         self.steps.last()
     }
 
     /// Returns the state after the last step.
     pub fn last(&self) -> &World {
         self.steps.last().map_or(&self.initial, |step| &step.after)
+    }
+
+    /// Returns how the last state violates `property`, or `None` if it does not.
+    pub fn violation(&self, property: &Property) -> Option<String> {
+        property.holds(&self.last().servers()).err()
     }
 
     /// Returns the state before step `index`, counted from 0.
@@ -97,32 +109,7 @@ impl Story {
         let step = &self.steps[index];
         let Some((id, event)) = &step.at else { return Vec::new() };
         let (before, after) = (server(self.before(index), *id), server(&step.after, *id));
-        let Step { done, why, .. } = step;
-        Change { event, before, after, done, why }.lines(self.changes_configuration)
-    }
-}
-
-/// Change of one server in one step. The server can also be a real one that runs the same core.
-#[derive(Clone, Copy, Debug)]
-pub struct Change<'a> {
-    /// Event that the server processed.
-    pub event: &'a Event,
-    /// State of the server before the step.
-    pub before: &'a Server,
-    /// State of the server after the step.
-    pub after: &'a Server,
-    /// Writes that reached the disk of the server, and messages that it sent.
-    pub done: &'a StepOutput,
-    /// Reasons for the server's decisions, from [`why`].
-    pub why: &'a [String],
-}
-
-impl Change<'_> {
-    /// Returns the change as the indented lines of a trace. If `changes_configuration` is true, one of them shows the
-    /// configuration that the server uses.
-    pub fn lines(&self, changes_configuration: bool) -> Vec<String> {
-        let Change { event, before, after, done, why } = *self;
-        let id = after.raft.id();
+        let done = &step.done;
         let mut lines: Vec<String> = done.written.iter().map(|write| format!("{id} disk: {write}")).collect();
         if matches!(event, Event::Fault(fault) if fault.is_restart()) {
             lines.push(format!("{id} restarts with {after}"));
@@ -131,7 +118,7 @@ impl Change<'_> {
             lines.extend(changes(&before.raft, &after.raft));
             lines.extend(contacts(&before.raft, &after.raft));
         }
-        if changes_configuration {
+        if self.changes_configuration {
             lines.push(configuration(&after.raft));
         }
         lines.extend(applications(before, after));
@@ -139,14 +126,10 @@ impl Change<'_> {
         if after.ghosts.reads_answered > before.ghosts.reads_answered {
             lines.push(format!("{id} answers a read as of index {}", after.applied));
         }
-        lines.extend(done.sent.iter().map(|(to, message)| Sent { from: id, to: *to, message }.to_string()));
-        lines.extend(
-            after
-                .violation
-                .iter()
-                .map(|broken| format!("{id} violates `{}`: {}", broken.property, broken.why)),
-        );
-        lines.extend(why.iter().map(|why| format!("because {why}")));
+        lines.extend(done.sent.iter().map(|(to, message)| Sent { from: *id, to: *to, message }.to_string()));
+        let broken = after.violation.as_ref();
+        lines.extend(broken.map(|broken| format!("{id} violates `{}`: {}", broken.property, broken.why)));
+        lines.extend(step.decisions().map(|decision| format!("because {decision}")));
         lines
     }
 }
@@ -164,17 +147,9 @@ pub fn server(world: &World, id: NodeId) -> &Server {
 /// changes appear among the disk writes.
 fn changes(before: &Raft, after: &Raft) -> Vec<String> {
     let mut lines = Vec::new();
-    let (was, is) = (before.role(), after.role());
-    if before.term() != after.term() || role(was) != role(is) {
-        lines.push(format!(
-            "{}@{} {} ⇨ {}@{} {}",
-            before.id(),
-            before.term(),
-            role(was),
-            after.id(),
-            after.term(),
-            role(is)
-        ));
+    let standing = |raft: &Raft| format!("{}@{} {}", raft.id(), raft.term(), role(raft.role()).name());
+    if standing(before) != standing(after) {
+        lines.push(format!("{} ⇨ {}", standing(before), standing(after)));
     }
     if before.log() != after.log() {
         lines.push(format!("{} log {} ⇨ {}", after.id(), before.log(), after.log()));
@@ -256,20 +231,6 @@ fn configuration(raft: &Raft) -> String {
         Standing::Learner => "is a learner",
         Standing::NonMember => "is not",
     };
-    format!(
-        "{id} {standing} in {members}: {} voters, quorum {}, tolerates {} failed",
-        voters.len(),
-        voters.majority(),
-        members.tolerates()
-    )
-}
-
-/// Returns the name of a role.
-pub fn role(role: &Role) -> &'static str {
-    match role {
-        Role::Follower { .. } => "follower",
-        Role::PreCandidate { .. } => "pre-candidate",
-        Role::Candidate { .. } => "candidate",
-        Role::Leader { .. } => "leader",
-    }
+    let (count, quorum, tolerates) = (voters.len(), voters.majority(), members.tolerates());
+    format!("{id} {standing} in {members}: {count} voters, quorum {quorum}, tolerates {tolerates} failed")
 }

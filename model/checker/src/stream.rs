@@ -1,14 +1,211 @@
-//! The stream of events that the viewer in the browser shows.
+//! Executions of the model as the stream of events that [`raftlab_viewer`] draws.
 //!
-//! [`render::events`](crate::render::events) converts an execution of the model. Other programs fill the same types;
-//! [`describe`], [`because`], [`message`] and [`state`] do most of that for servers that run the Raft core.
+//! [`message`] and [`recent_state`] also serve for real servers that run the Raft core.
 
-mod describe;
-mod reasons;
-mod state;
+use std::collections::BTreeMap;
 
-pub use raftlab_viewer::stream::*;
+use raftlab_core::{self as core, AppendResult, Body, Entry, NodeId, Payload};
+use raftlab_model::{self as model, Action, Check, Property, Sent, Server, World, node};
+use raftlab_viewer::Verdict;
+use raftlab_viewer::stream::{
+    Badge, Detail, Disk, Event, Kind, LogEntry, Mark, Message, Role, SCHEMA, ServerState, Stream, Violation,
+};
 
-pub use self::describe::{describe, message};
-pub use self::reasons::because;
-pub use self::state::{recent_state, state};
+use crate::explain::describe;
+use crate::story::{Story, server};
+
+impl Story {
+    /// Returns the execution as a stream. If its last state violates `property`, the stream says how.
+    pub fn stream(&self, title: &str, property: Option<&Property>) -> Stream {
+        let mut stream = Stream {
+            schema: SCHEMA.to_string(),
+            title: title.to_string(),
+            summary: vec![title.to_string()],
+            servers: self.initial.servers().iter().map(|server| server.raft.id().to_string()).collect(),
+            initial: states(&self.initial),
+            ..Stream::default()
+        };
+        // A message that arrives or is lost is the last equal one that was sent.
+        let (mut ids, mut count) = (BTreeMap::new(), 0);
+        for (at, step) in self.steps.iter().enumerate() {
+            let mut event = self.event(at);
+            match &step.action {
+                Action::Deliver { src, dst, msg } => event.delivered = ids.get(&(node(*src), node(*dst), msg)).copied(),
+                Action::Drop(lost) => event.dropped = ids.get(&(node(lost.src), node(lost.dst), &lost.msg)).copied(),
+                _ => {}
+            }
+            if let Some((from, _)) = step.at {
+                for (to, sent) in &step.done.sent {
+                    ids.insert((from, *to, sent), count);
+                    event.sent.push(message(count, from, *to, sent));
+                    count += 1;
+                }
+            }
+            stream.events.push(event);
+        }
+        if let Some(property) = property {
+            self.add_violation(&mut stream, property);
+        }
+        stream
+    }
+
+    /// Returns the event of step `at`, without its messages.
+    fn event(&self, at: usize) -> Event {
+        let (step, before) = (&self.steps[at], self.before(at));
+        let (old, mut after) = (states(before), states(&step.after));
+        after.retain(|name, state| old[name] != *state);
+        let output = self.record(at).into_iter().map(|line| format!("  {line}"));
+        let mut event = Event {
+            at: at as u64 + 1,
+            kind: Kind::Drop,
+            label: step.label.clone(),
+            because: step.reasons.iter().map(|reason| reason.text.clone()).collect(),
+            decisions: step.decisions().map(String::from).collect(),
+            output: [format!("> {}", step.label)].into_iter().chain(output).collect(),
+            after,
+            ..Event::default()
+        };
+        let Some((id, input)) = &step.at else { return event };
+        let (was, is) = (server(before, *id), server(&step.after, *id));
+        (event.kind, event.label) = describe(*id, input);
+        event.server = Some(id.to_string());
+        event.notation = Some(match input {
+            model::Event::Deliver { from, message } => Sent { from: *from, to: *id, message }.to_string(),
+            _ => step.label.clone(),
+        });
+        if let Some(broken) = is.violation.as_ref().filter(|_| was.violation.is_none()) {
+            let text = format!("{id} violates `{}`: {}", broken.property, broken.why);
+            event.decisions.push(text.clone());
+            event.because.push(text);
+        }
+        event.mark = match input {
+            model::Event::Fault(_) => Some(Mark::Fault),
+            _ if is.raft.is_leader() && !was.raft.is_leader() => Some(Mark::Election),
+            _ => old.values().all(|other| other.commit < is.raft.commit().0).then_some(Mark::Commit),
+        };
+        event
+    }
+
+    /// Marks the last event, if `property` is violated after it.
+    fn add_violation(&self, stream: &mut Stream, property: &Property) {
+        let (Some(why), Some(last)) = (self.violation(property), stream.events.last_mut()) else { return };
+        let mut violation = Violation::new(property.name, why.clone(), &stream.servers);
+        if let Check::Liveness(schedule) = property.check
+            && let Err((end, timeline)) = schedule.run(&self.last().servers())
+        {
+            violation = Violation::new(property.name, format!("from here on, {end}"), &[]);
+            stream.details.push(Detail { title: "After the last step".to_string(), lines: timeline.clone() });
+            last.sequel = timeline;
+        }
+        (last.mark, last.violation) = (Some(Mark::Violation), Some(violation));
+        stream.verdict = Some(Badge { name: Verdict::Violated, text: property.name.to_string() });
+        stream.summary.push(format!("{why}."));
+    }
+}
+
+/// Returns the states of all servers, by name, with their whole logs.
+pub fn states(world: &World) -> BTreeMap<String, ServerState> {
+    let named = |server: &Server| {
+        let mut state = recent_state(server, usize::MAX, Payload::to_string);
+        state.disk.log = server.disk.log.to_string();
+        (server.raft.id().to_string(), state)
+    };
+    world.servers().into_iter().map(named).collect()
+}
+
+/// Returns the state of a running server with a shortened log: the newest `entries_max` entries, plus the first
+/// uncommitted one, which may still be truncated. Of the log on disk, only the last entry is included. `value`
+/// describes the content of an entry.
+pub fn recent_state(server: &Server, entries_max: usize, value: impl Fn(&Payload) -> String) -> ServerState {
+    let raft = &server.raft;
+    let name = |id: NodeId| id.to_string();
+    let votes = match raft.role() {
+        core::Role::PreCandidate { votes } | core::Role::Candidate { votes } => {
+            votes.iter().copied().map(name).collect()
+        }
+        _ => Vec::new(),
+    };
+    let peers = raft.peers();
+    let progress = peers.filter_map(|peer| Some((name(peer), raft.progress(peer)?.to_string())));
+    let entries = raft.log().entries();
+    let shown = &entries[entries.len().saturating_sub(entries_max)..];
+    let is_older = |entry: &&Entry| shown.first().is_some_and(|first| entry.id.index < first.id.index);
+    // After a restart, a server does not know which entries are committed.
+    let knows_commit = raft.commit() > raft.log().base().index;
+    let uncommitted = raft.log().after(raft.commit(), usize::from(knows_commit)).iter().filter(is_older);
+    let log_entry = |entry: &Entry| {
+        let durable = server.observed().has_durable(entry);
+        LogEntry { index: entry.id.index.0, term: entry.id.term.0, value: value(&entry.payload), durable }
+    };
+    let executed = server.machine.iter().flat_map(|machine| &machine.executed);
+    ServerState {
+        role: role(raft.role()),
+        term: raft.term().0,
+        vote: raft.voted_for().map(name),
+        leader: raft.leader().map(name),
+        votes,
+        progress: progress.collect(),
+        log: uncommitted.chain(shown).map(log_entry).collect(),
+        commit: raft.commit().0,
+        applied: server.applied.0,
+        executed: executed.map(|(command, at)| format!("{command} at {at}")).collect(),
+        disk: Disk {
+            term: server.disk.term.0,
+            vote: server.disk.voted_for.map(name),
+            log: match server.disk.log.entries() {
+                [_, .., last] => format!("[… {last}]"),
+                _ => server.disk.log.to_string(),
+            },
+        },
+        unsynced: server.unsynced().map(ToString::to_string).collect(),
+        broken: server.violation.as_ref().map(|broken| format!("{}: {}", broken.property, broken.why)),
+        snapshot: raft.snapshot().map(|snapshot| snapshot.last.index.0),
+        members: Some(raft.membership().to_string()),
+        ..ServerState::default()
+    }
+}
+
+/// Returns a role without its state.
+pub fn role(role: &core::Role) -> Role {
+    match role {
+        core::Role::Follower { .. } => Role::Follower,
+        core::Role::PreCandidate { .. } => Role::PreCandidate,
+        core::Role::Candidate { .. } => Role::Candidate,
+        core::Role::Leader { .. } => Role::Leader,
+    }
+}
+
+/// Describes a message between two servers.
+pub fn message(id: u64, from: NodeId, to: NodeId, message: &core::Message) -> Message {
+    Message {
+        id,
+        from: from.to_string(),
+        to: to.to_string(),
+        kind: message.body.name().to_string(),
+        term: message.term.0,
+        label: label(&message.body),
+        text: message.body.to_string(),
+    }
+}
+
+/// Returns the content of a message in at most 12 characters, unless the indexes are long.
+fn label(body: &Body) -> String {
+    match body {
+        Body::RequestVote { .. } => "vote?".to_string(),
+        Body::PreVote { .. } => "pre-vote?".to_string(),
+        Body::VoteReply { granted } | Body::PreVoteReply { granted, .. } => {
+            if *granted { "yes" } else { "no" }.to_string()
+        }
+        Body::AppendEntries { entries, .. } => match &entries[..] {
+            [] => "heartbeat".to_string(),
+            [only] => format!("append {}", only.id.index),
+            [first, .., last] => format!("append {}–{}", first.id.index, last.id.index),
+        },
+        Body::AppendReply { answer: AppendResult::Accepted { matched }, .. } => format!("has {matched}"),
+        Body::AppendReply { answer: AppendResult::Rejected { .. }, .. } => "rejected".to_string(),
+        Body::InstallSnapshot { last, .. } => format!("snapshot {}", last.index),
+        Body::SnapshotReply { .. } => "next chunk".to_string(),
+        Body::TimeoutNow => "take over".to_string(),
+        Body::NewerTerm => "newer term".to_string(),
+    }
+}

@@ -1,11 +1,13 @@
 //! The viewer: one web page that plays an execution of a distributed system, in a single file that needs no network.
 //!
-//! A [`Stream`] describes the execution: the servers, and one event after the other. [`page`] returns the page.
+//! A [`Stream`] describes the execution: the servers, and one event after the other. [`page`] returns the page,
+//! and [`draw`] has formats that stand still: text, SVG and Mermaid.
 //!
 //! The modules in `viewer/` run without a build step. A web server can serve [`STYLE`] and [`MODULES`] as they are, and
 //! its page imports `mount` from `main.js`. [`page`] joins them in one file instead, because browsers load no modules
 //! from files. For that, every import is on one line, and top-level names differ between modules.
 
+pub mod draw;
 pub mod overview;
 pub mod stream;
 mod verdict;
@@ -17,7 +19,7 @@ struct Readme;
 use crate::stream::Stream;
 pub use crate::verdict::Verdict;
 
-/// Maximum size of the page of a model execution, in bytes, so that it can be mailed. Only tests check it.
+/// Maximum size of the page of a model execution, in bytes, so that it can be mailed.
 pub const BYTES_MAX: usize = 2_000_000;
 
 /// Text of the style sheet `viewer.css`.
@@ -53,6 +55,25 @@ pub fn page(stream: &Stream) -> String {
         ("{{data}}", data),
     ];
     fill(include_str!("viewer/index.html"), &parts)
+}
+
+/// Returns a [`page`] with less than `bytes_max` bytes, such as [`BYTES_MAX`]. If necessary, it leaves out the first
+/// steps and says so, because the last ones show what went wrong. The very last one always stays.
+pub fn page_within(mut stream: Stream, bytes_max: usize) -> String {
+    let notes = stream.notes.clone();
+    loop {
+        let (page, count) = (page(&stream), stream.events.len());
+        if page.len() < bytes_max || count < 2 {
+            return page;
+        }
+        for event in stream.events.drain(..count.div_ceil(10)) {
+            stream.initial.extend(event.after);
+            stream.in_flight.extend(event.sent);
+        }
+        stream.in_flight.retain(|message| stream.events.iter().any(|event| event.delivered == Some(message.id)));
+        let note = format!("Steps 1 to {} are not shown, to keep this page small.", stream.events[0].at - 1);
+        stream.notes = [&[note], &notes[..]].concat();
+    }
 }
 
 /// Returns all modules as one, without their imports and exports.

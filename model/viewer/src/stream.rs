@@ -7,6 +7,7 @@
 //! Most fields that are empty, false or `None` are left out of the JSON.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
@@ -119,6 +120,15 @@ pub struct Event {
     /// Property that is violated from here on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub violation: Option<Violation>,
+    /// The event in the notation of traces, which [`draw`](crate::draw) prefers to the label.
+    #[serde(skip)]
+    pub notation: Option<String>,
+    /// The most important reasons, for pictures with little room.
+    #[serde(skip)]
+    pub decisions: Vec<String>,
+    /// Events that follow a violation of liveness, in a few words each.
+    #[serde(skip)]
+    pub sequel: Vec<String>,
 }
 
 /// Kind of an [`Event`].
@@ -133,6 +143,8 @@ pub enum Kind {
     Timeout,
     /// A client or an operator sends a request, or gets an answer.
     Client,
+    /// A leader refuses the request of an operator.
+    Refusal,
     /// A disk finishes its writes, or a server compacts its log.
     Disk,
     /// A server crashes. In the model, it restarts in the same step.
@@ -180,6 +192,15 @@ pub struct Violation {
     pub servers: Vec<String>,
 }
 
+impl Violation {
+    /// Creates a violation that involves those of `servers` whose names are in `text`.
+    pub fn new(property: &str, text: String, servers: &[String]) -> Violation {
+        let is_named = |name: &&String| text.split(|c: char| !c.is_alphanumeric()).any(|word| word == *name);
+        let servers = servers.iter().filter(is_named).cloned().collect();
+        Violation { property: property.to_string(), text, servers }
+    }
+}
+
 /// A message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Message {
@@ -197,6 +218,13 @@ pub struct Message {
     pub label: String,
     /// Whole content, in the notation of traces.
     pub text: String,
+}
+
+impl fmt::Display for Message {
+    /// Writes the message as traces do: `n2@1 → n1 VoteReply granted`.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}@{} → {} {}", self.from, self.term, self.to, self.text)
+    }
 }
 
 /// State of a server.
@@ -267,6 +295,16 @@ pub enum Role {
 }
 
 impl Role {
+    /// Returns the name in lower case.
+    pub fn name(self) -> &'static str {
+        match self {
+            Role::Follower => "follower",
+            Role::PreCandidate => "pre-candidate",
+            Role::Candidate => "candidate",
+            Role::Leader => "leader",
+        }
+    }
+
     /// Returns the role that this name contains, such as `StateLeader` or `PreCandidate`. By default, a server is a
     /// follower.
     pub fn named(name: &str) -> Role {
@@ -300,6 +338,14 @@ pub struct LogEntry {
     pub value: String,
     /// True if the entry is on this server's disk.
     pub durable: bool,
+}
+
+impl fmt::Display for LogEntry {
+    /// Writes the entry as traces do: `1@1`, `2@1=a1`.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}@{}", self.index, self.term)?;
+        if self.value == "no-op" { Ok(()) } else { write!(f, "={}", self.value) }
+    }
 }
 
 /// State that would survive a crash.

@@ -85,16 +85,25 @@ impl Schedule {
     ///
     /// Returns an explanation if the condition does not hold, or if the servers never stop exchanging messages.
     pub fn holds(&self, servers: &[&Server]) -> Verdict {
+        self.run(servers).map_err(|(why, timeline)| format!("{why}: {}", timeline.join(" · ")))
+    }
+
+    /// Runs the schedule as [`holds`](Schedule::holds) does.
+    ///
+    /// # Errors
+    ///
+    /// Returns what is wrong at the end, and the events that lead there.
+    pub fn run(&self, servers: &[&Server]) -> Result<(), (String, Vec<String>)> {
         let mut run = Run::of(servers);
         let mut ends = Vec::new();
         for phase in self.phases {
             run.timeline.push(format!("{} phase {}", run.now, ends.len() + 1));
             if let Err(why) = run.run_phase(phase) {
-                return Err(run.explain(&why));
+                return Err((why, run.timeline));
             }
             ends.push(run.rafts.clone());
         }
-        (self.goal)(&ends).map_err(|why| run.explain(&why))
+        (self.goal)(&ends).map_err(|why| (why, run.timeline))
     }
 }
 
@@ -179,11 +188,6 @@ impl Run {
             && self.rafts == earlier.rafts
             && self.writing == earlier.writing
             && self.queues == earlier.queues
-    }
-
-    /// Appends the timeline to an explanation.
-    fn explain(&self, why: &str) -> String {
-        format!("{why}: {}", self.timeline.join(" · "))
     }
 
     /// Sends a request to every leader, and delivers all messages that result.

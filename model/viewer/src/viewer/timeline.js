@@ -42,8 +42,8 @@ function committed(known, states = {}) {
 
 // Returns whether an event must be read even if it changes no server: a client's request or its result, or a change that
 // the leader refuses. Other servers refuse every change, so that is no news.
-function isRequest({ kind, server, label, because = [] }) {
-  return kind === "client" && (!server || (label.includes(" refuses to ") && !because.some((why) => why.includes("is not the leader"))));
+function isRequest({ kind, server }) {
+  return kind === "refusal" || (kind === "client" && !server);
 }
 
 export class Timeline {
@@ -263,7 +263,7 @@ export class Timeline {
     if (this.unit === "step") return event && (event.mark || (event.because || []).length) ? READ * 1.6 : READ;
     if (this.isPassing(moment)) return 0;
     if (!this.isKey(moment)) return READ / 16;
-    return event.kind === "client" ? READ * 0.6 : READ * 0.9;
+    return /client|refusal/.test(event.kind) ? READ * 0.6 : READ * 0.9;
   }
 
   // Returns the part of the playback time in which messages move from the previous moment to this one, in milliseconds.

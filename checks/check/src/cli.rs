@@ -1,22 +1,20 @@
 //! The command line of `check`.
 
-mod cluster;
-mod reads;
+mod bounds;
 mod search;
 
 use std::path::PathBuf;
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
-use clap::{Args, Parser, Subcommand, ValueEnum};
+use clap::parser::ValueSource;
+use clap::{ArgMatches, Args, CommandFactory, Parser, Subcommand, ValueEnum};
 use raftlab_checker::catalogue::Tier;
 use raftlab_cli::Common;
-use raftlab_core::Features;
-use raftlab_model::{Bounds, Disk, FEATURES, NetworkKind};
-use raftlab_units::Failure;
+use raftlab_core::Body;
 
-pub use self::cluster::ClusterArgs;
-pub use self::reads::{ReadArgs, ReadModeArg};
-pub use self::search::{EngineArgs, SearchArgs, Switch};
+use self::bounds::BoundsArgs;
+pub use self::search::engine_name;
+use self::search::{EngineArgs, SearchArgs};
 
 /// Explores every reachable state of small Raft clusters, and prints the shortest execution that violates a property.
 ///
@@ -92,106 +90,8 @@ pub enum Listed {
     Witnesses,
 }
 
-/// Bounds that replace those of the check.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
-#[command(next_help_heading = "Bounds")]
-pub struct BoundsArgs {
-    /// Number of servers
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=9))]
-    pub servers: Option<u64>,
-    /// Number of servers that are voters at the start; the others can join later
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=9))]
-    pub initial_voters: Option<u64>,
-    /// Highest term; a server in this term starts no other election
-    #[arg(long, value_name = "N")]
-    pub max_term: Option<u64>,
-    /// Maximum number of election timeouts
-    #[arg(long, value_name = "N")]
-    pub max_timeouts: Option<u32>,
-    /// Maximum number of client commands
-    #[arg(long, value_name = "N")]
-    pub max_proposals: Option<u32>,
-    /// Maximum number of client commands that are sent again
-    #[arg(long, value_name = "N")]
-    pub max_resends: Option<u32>,
-    /// Maximum number of heartbeat rounds
-    #[arg(long, value_name = "N")]
-    pub max_heartbeats: Option<u32>,
-    /// Maximum number of retry rounds, in which a leader resends entries to lagging followers
-    #[arg(long, value_name = "N")]
-    pub max_retries: Option<u32>,
-    /// Maximum number of crashes; a crashed server restarts at once
-    #[arg(long, value_name = "N")]
-    pub max_crashes: Option<u32>,
-    /// Maximum number of leadership transfers
-    #[arg(long, value_name = "N")]
-    pub max_transfers: Option<u32>,
-    /// Maximum number of membership changes
-    #[arg(long, value_name = "N")]
-    pub max_changes: Option<u32>,
-    /// Maximum number of log compactions
-    #[arg(long, value_name = "N")]
-    pub max_compactions: Option<u32>,
-    /// Maximum number of log entries that one snapshot chunk covers
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
-    pub max_chunk: Option<u32>,
-    /// Maximum number of log entries in one message
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
-    pub max_entries: Option<u32>,
-    /// Moment at which disk writes become durable
-    #[arg(long, value_enum, value_name = "KIND")]
-    pub disk: Option<DiskArg>,
-    /// Faults of the network
-    #[arg(long, value_enum, value_name = "KIND")]
-    pub network: Option<NetworkArg>,
-    /// Skip no steps that a correct server would make redundant (many more states); also lets removed servers rejoin
-    #[arg(long)]
-    pub unreduced: bool,
-    /// Optional features of Raft.
-    #[command(flatten)]
-    pub features: FeatureArgs,
-    /// Reads and clocks.
-    #[command(flatten)]
-    pub reads: ReadArgs,
-}
-
-/// Optional features of Raft. A flag enables one; `=off` disables one that the check enables.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Args)]
-#[command(next_help_heading = "Features")]
-pub struct FeatureArgs {
-    /// Ask for pre-votes before an election (dissertation 9.6)
-    #[arg(long, value_enum, value_name = "WHEN", num_args = 0..=1, require_equals = true, default_missing_value = "on")]
-    pub pre_vote: Option<Switch>,
-    /// Leaders that do not hear from a majority step down (dissertation 6.2)
-    #[arg(long, value_enum, value_name = "WHEN", num_args = 0..=1, require_equals = true, default_missing_value = "on")]
-    pub check_quorum: Option<Switch>,
-    /// Servers that hear from a leader ignore vote requests (dissertation 4.2.3)
-    #[arg(long, value_enum, value_name = "WHEN", num_args = 0..=1, require_equals = true, default_missing_value = "on")]
-    pub disregard_votes: Option<Switch>,
-}
-
-/// Durability of writes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum DiskArg {
-    /// Writes are durable immediately.
-    Atomic,
-    /// After a separate sync step; a crash before it can lose writes.
-    Buffered,
-}
-
-/// Faults of the network.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum NetworkArg {
-    /// Messages can be lost, delayed, reordered and duplicated.
-    Set,
-    /// Messages can be lost, delayed and reordered.
-    Bag,
-    /// Messages can be lost and delayed.
-    Ordered,
-}
-
 /// Arguments of `check run`.
-#[derive(Clone, Debug, Args)]
+#[derive(Clone, Debug, Default, Args)]
 pub struct RunArgs {
     /// Name of a check, or `all`
     pub check: String,
@@ -265,7 +165,7 @@ pub struct ReplayArgs {
     #[arg(long, value_name = "SERVER")]
     pub hide: Vec<String>,
     /// Draw only messages of this kind, such as RequestVote; can be repeated
-    #[arg(long, value_name = "KIND")]
+    #[arg(long, value_name = "KIND", value_parser = PossibleValuesParser::new(Body::NAMES))]
     pub only: Vec<String>,
     /// File to write, or - for standard output [default: standard output; on a terminal, TRACE.html for --html, and TRACE.svg
     /// for --svg]
@@ -277,7 +177,7 @@ pub struct ReplayArgs {
 }
 
 /// Output format of a replay.
-#[derive(Clone, Debug, Args)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 #[group(multiple = false)]
 #[expect(clippy::struct_excessive_bools, reason = "one flag for each format, of which one may be given")]
 pub struct FormatArgs {
@@ -314,149 +214,34 @@ pub struct ExploreArgs {
     pub bounds: BoundsArgs,
 }
 
-impl BoundsArgs {
-    /// Returns `bounds` with the given flags applied.
-    ///
-    /// # Errors
-    ///
-    /// Fails if there are more initial voters than servers.
-    pub fn over(&self, bounds: &Bounds) -> Result<Bounds, Failure> {
-        let bounds = Bounds {
-            servers: self
-                .servers
-                .map_or(bounds.servers, |servers| usize::try_from(servers).unwrap_or(bounds.servers)),
-            initial_voters: self
-                .initial_voters
-                .map_or(bounds.initial_voters, |voters| usize::try_from(voters).ok()),
-            max_term: self.max_term.unwrap_or(bounds.max_term),
-            max_timeouts: self.max_timeouts.or(bounds.max_timeouts),
-            max_proposals: self.max_proposals.unwrap_or(bounds.max_proposals),
-            max_resends: self.max_resends.unwrap_or(bounds.max_resends),
-            max_heartbeats: self.max_heartbeats.unwrap_or(bounds.max_heartbeats),
-            max_retries: self.max_retries.unwrap_or(bounds.max_retries),
-            max_crashes: self.max_crashes.unwrap_or(bounds.max_crashes),
-            max_transfers: self.max_transfers.unwrap_or(bounds.max_transfers),
-            max_config_changes: self.max_changes.unwrap_or(bounds.max_config_changes),
-            max_compactions: self.max_compactions.unwrap_or(bounds.max_compactions),
-            max_chunk: self.max_chunk.map_or(bounds.max_chunk, |entries| entries as usize),
-            max_entries: self.max_entries.map_or(bounds.max_entries, |entries| entries as usize),
-            disk: self.disk.map_or(bounds.disk, DiskArg::into),
-            network: self.network.map_or(bounds.network, NetworkArg::into),
-            unreduced: self.unreduced || bounds.unreduced,
-            features: self.features.over(bounds.features),
-            ..bounds.clone()
-        };
-        if let Some(voters) = bounds.initial_voters.filter(|voters| *voters > bounds.servers)
-            && self.initial_voters.is_some()
-        {
-            let servers = bounds.servers;
-            return Err(Failure::usage(format!(
-                "--initial-voters {voters} is too large: there are only {servers} servers"
-            )));
-        }
-        Ok(self.reads.over(&bounds))
-    }
+/// Returns the flags of the subcommand as they were typed, each after a space. `--world` is left out, because each
+/// world has its own command, and so are the options of all commands.
+pub fn typed_flags(matches: &ArgMatches) -> String {
+    let (Some((name, matches)), cli) = (matches.subcommand(), Cli::command()) else { return String::new() };
+    let typed =
+        cli.find_subcommand(name).into_iter().flat_map(clap::Command::get_arguments).filter_map(|flag| {
+            let (id, name) = (flag.get_id().as_str(), flag.get_long().filter(|name| *name != "world")?);
+            matches.value_source(id).filter(|source| *source == ValueSource::CommandLine)?;
+            let value = matches.get_raw(id)?.next().filter(|_| flag.get_action().takes_values());
+            let gap = if flag.is_require_equals_set() { "=" } else { " " };
+            Some(value.map_or(format!(" --{name}"), |value| format!(" --{name}{gap}{}", value.display())))
+        });
+    typed.collect()
 }
 
-impl From<DiskArg> for Disk {
-    fn from(disk: DiskArg) -> Disk {
-        match disk {
-            DiskArg::Atomic => Disk::Atomic,
-            DiskArg::Buffered => Disk::Buffered,
-        }
-    }
-}
+/// The values of a flag: the name, the meaning and the help text of each.
+type Choices<T> = &'static [(&'static str, T, &'static str)];
 
-impl From<NetworkArg> for NetworkKind {
-    fn from(network: NetworkArg) -> NetworkKind {
-        match network {
-            NetworkArg::Set => NetworkKind::Set,
-            NetworkArg::Bag => NetworkKind::Bag,
-            NetworkArg::Ordered => NetworkKind::Ordered,
-        }
-    }
-}
+const SWITCH: Choices<bool> = &[("on", true, "On"), ("off", false, "Off")];
 
-impl BoundsArgs {
-    /// Returns the given flags as they are typed, each after a space.
-    pub fn flags(&self) -> String {
-        let name = |value: Option<String>| value.map(|name| name.to_lowercase());
-        let given = [
-            ("servers", self.servers.map(|n| n.to_string())),
-            ("initial-voters", self.initial_voters.map(|n| n.to_string())),
-            ("max-term", self.max_term.map(|n| n.to_string())),
-            ("max-timeouts", self.max_timeouts.map(|n| n.to_string())),
-            ("max-proposals", self.max_proposals.map(|n| n.to_string())),
-            ("max-resends", self.max_resends.map(|n| n.to_string())),
-            ("max-heartbeats", self.max_heartbeats.map(|n| n.to_string())),
-            ("max-retries", self.max_retries.map(|n| n.to_string())),
-            ("max-crashes", self.max_crashes.map(|n| n.to_string())),
-            ("max-transfers", self.max_transfers.map(|n| n.to_string())),
-            ("max-changes", self.max_changes.map(|n| n.to_string())),
-            ("max-compactions", self.max_compactions.map(|n| n.to_string())),
-            ("max-chunk", self.max_chunk.map(|n| n.to_string())),
-            ("max-entries", self.max_entries.map(|n| n.to_string())),
-            ("disk", name(self.disk.map(|disk| format!("{disk:?}")))),
-            ("network", name(self.network.map(|network| format!("{network:?}")))),
-        ];
-        given.iter().fold(String::new(), |flags, (name, value)| flags + &flag(name, value.as_ref()))
-            + if self.unreduced { " --unreduced" } else { "" }
-            + &self.features.flags()
-            + &self.reads.flags()
-    }
-}
-
-impl FeatureArgs {
-    /// Returns the flags in the order of [`FEATURES`].
-    fn given(self) -> [Option<Switch>; FEATURES.len()] {
-        [self.pre_vote, self.check_quorum, self.disregard_votes]
-    }
-
-    fn over(self, mut features: Features) -> Features {
-        for ((_, feature), given) in FEATURES.iter().zip(self.given()) {
-            if let Some(given) = given {
-                *feature(&mut features) = given == Switch::On;
-            }
-        }
-        features
-    }
-
-    fn flags(self) -> String {
-        let given = FEATURES.iter().zip(self.given()).filter_map(|((name, _), given)| Some((name, given?)));
-        given.fold(String::new(), |flags, (name, given)| {
-            flags + " --" + name + if given == Switch::On { "" } else { "=off" }
-        })
-    }
-}
-
-const TIERS: &[(&str, Tier, &str)] =
+const TIERS: Choices<Tier> =
     &[("quick", Tier::Quick, "Seconds for each world"), ("deep", Tier::Deep, "Minutes for each world")];
 
-/// Returns a parser for a flag with few values. Each choice is a name, its value, and its help text.
-fn one_of<T: Copy + Send + Sync>(
-    choices: &'static [(&'static str, T, &'static str)],
-) -> impl TypedValueParser<Value = T> {
+/// Returns a parser for a flag with few values.
+fn one_of<T: Copy + Send + Sync>(choices: Choices<T>) -> impl TypedValueParser<Value = T> {
     let names = choices.iter().map(|(name, _, help)| PossibleValue::new(name).help(help));
     let value = |typed: String| choices.iter().find(|(name, ..)| *name == typed).map(|(_, value, _)| *value);
     PossibleValuesParser::new(names).try_map(move |typed| value(typed).ok_or("unknown value"))
-}
-
-fn flag(name: &str, value: Option<impl std::fmt::Display>) -> String {
-    value.map_or(String::new(), |value| format!(" --{name} {value}"))
-}
-
-/// Parses `512MiB`, `8GiB`, or a plain number of bytes.
-fn bytes(text: &str) -> Result<u64, String> {
-    let digits = text.trim_end_matches(char::is_alphabetic);
-    let unit = match &text[digits.len()..] {
-        "" | "B" => 1,
-        "KiB" => 1 << 10,
-        "MiB" => 1 << 20,
-        "GiB" => 1 << 30,
-        unit => return Err(format!("`{unit}` is not a unit of memory; use KiB, MiB or GiB")),
-    };
-    let count: u64 = digits.parse().map_err(|_| format!("`{text}` is not a size such as 512MiB or 8GiB"))?;
-    count.checked_mul(unit).ok_or_else(|| format!("`{text}` is too large"))
 }
 
 /// Parses `I/N`, with I from 1 to N.

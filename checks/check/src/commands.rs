@@ -7,84 +7,96 @@ mod replay;
 mod run;
 mod weaken;
 
-use std::collections::hash_map::RandomState;
-use std::hash::{BuildHasher, Hasher};
+use std::hash::{BuildHasher, RandomState};
+use std::path::Path;
 
 use clap::CommandFactory;
-use raftlab_checker::catalogue::{self, CHECKS, Check};
-use raftlab_checker::gallery::{self, Counterexample};
-use raftlab_cli::Common;
 use raftlab_cli::console::Console;
-use raftlab_units::Failure;
-use raftlab_units::suggest;
+use raftlab_cli::rundir::RunDir;
+use raftlab_cli::{Common, WriteOut};
+use raftlab_model::Bounds;
+use raftlab_units::{Failure, exit};
+use raftlab_viewer::Verdict;
+use serde_json::Value;
 
 use crate::cli::{Cli, Command};
 
+/// What every command has besides its own arguments.
+struct Context {
+    common: Common,
+    console: Console,
+    /// The command's own flags as they were typed, for the command that repeats it.
+    flags: String,
+    /// Seed from the command line, or a random one.
+    seed: u64,
+}
+
 /// Runs the command from the command line, and returns the exit code.
-///
-/// # Errors
-///
-/// Fails if there is an error before a verdict is reached.
-pub fn dispatch(cli: Cli) -> Result<u8, Failure> {
-    let Cli { command, common } = cli;
-    let console = Console::new(&common);
+pub(crate) fn dispatch(Cli { command, common }: Cli, flags: String) -> Result<u8, Failure> {
+    let seed = common.seed.unwrap_or_else(|| RandomState::new().hash_one(()) >> 32);
+    let context = &Context { console: Console::new(&common), common, flags, seed };
     match command {
-        None => run::suite(&common, &console),
-        Some(Command::Run(args)) => run::run(&args, &common, &console),
-        Some(Command::List { what }) => list::list(what, &common, &console),
+        None => return run::suite(context),
+        Some(Command::Run(args)) => return run::run(&args, context),
+        Some(Command::Weaken(args)) => return weaken::weaken(&args, context),
+        Some(Command::Random(args)) => return random::random(&args, context),
+        Some(Command::Replay(args)) => return replay::replay(&args, context),
+        Some(Command::Explore(args)) => explore::explore(&args, context)?,
+        Some(Command::List { what }) => list::list(what, context),
         Some(Command::Completions { shell }) => {
             clap_complete::generate(shell, &mut Cli::command(), "check", &mut std::io::stdout());
-            Ok(0)
         }
-        Some(Command::Man) => man(),
-        Some(Command::Weaken(args)) => weaken::weaken(&args, &common, &console),
-        Some(Command::Random(args)) => random::random(&args, &common, &console),
-        Some(Command::Replay(args)) => replay::replay(&args, &common, &console),
-        Some(Command::Explore(args)) => explore::explore(&args, &console),
+        Some(Command::Man) => {
+            let page = clap_mangen::Man::new(Cli::command());
+            page.render(&mut std::io::stdout()).map_err(|error| Failure::io(error.to_string()))?;
+        }
+    }
+    Ok(exit::OK)
+}
+
+impl Context {
+    /// Prints text if the output has this format.
+    fn print(&self, format: WriteOut, text: &str) {
+        if self.common.write_out == format {
+            self.console.print(text);
+        }
+    }
+
+    /// Adds verdict and exit code to a report, saves it, and prints it if JSON is asked for. Returns the exit code.
+    fn finish(
+        &self,
+        dir: &RunDir,
+        mut report: Value,
+        verdict: Verdict,
+        allows_incomplete: bool,
+    ) -> Result<u8, Failure> {
+        let exit =
+            if verdict == Verdict::Incomplete && allows_incomplete { exit::OK } else { verdict.exit() };
+        (report["verdict"], report["exit"]) = (verdict.to_string().into(), exit.into());
+        let json = format!("{report:#}\n");
+        dir.write("report.json", &json)?;
+        self.print(WriteOut::Json, &json);
+        Ok(exit)
+    }
+
+    fn warn_if_trivial(&self, bounds: &Bounds) {
+        if let Some(why) = bounds.trivial() {
+            self.console.note(&format!("warning: this world is trivial: {why}"));
+        }
     }
 }
 
-fn man() -> Result<u8, Failure> {
-    let page = clap_mangen::Man::new(Cli::command());
-    page.render(&mut std::io::stdout()).map_err(|error| Failure::io(error.to_string()))?;
-    Ok(0)
+/// Reads a text file.
+pub(crate) fn read(path: &Path) -> Result<String, Failure> {
+    let bytes = std::fs::read(path).map_err(|error| Failure::at(path, &error))?;
+    String::from_utf8(bytes).map_err(|_| invalid(path, "not a text file"))
 }
 
-/// Returns the check with this name.
-fn check(name: &str) -> Result<&'static Check, Failure> {
-    catalogue::named(name)
-        .ok_or_else(|| Failure::usage(suggest::unknown("check", name, CHECKS.iter().map(|check| check.name))))
+/// Returns the failure for a file with invalid content.
+pub(crate) fn invalid(path: &Path, why: impl std::fmt::Display) -> Failure {
+    Failure::data(format!("{}: {why}", path.display()))
 }
 
-/// Returns the counterexample for the rule or known bug called `name`.
-fn rule(name: &str) -> Result<&'static Counterexample, Failure> {
-    gallery::named(name).ok_or_else(|| {
-        let names: Vec<_> =
-            gallery::all().flat_map(|counterexample| [counterexample.name, counterexample.bug]).collect();
-        let unreachable = gallery::UNREACHABLE.iter().find(|row| row.bug == name);
-        Failure::usage(match unreachable {
-            Some(row) => format!("there is no counterexample for `{name}`. {}", row.reason),
-            None => suggest::unknown("rule", name, names.iter().copied()),
-        })
-    })
-}
-
-/// Converts an error that only a bug in this program can cause.
-fn bug(error: impl std::fmt::Display) -> Failure {
-    Failure::internal(error.to_string())
-}
-
-/// Returns the seed from the command line, or a random one.
-fn seed(common: &Common) -> u64 {
-    common.seed.unwrap_or_else(|| RandomState::new().build_hasher().finish() >> 32)
-}
-
-/// Formats a value as JSON, with a newline at the end.
-///
-/// # Errors
-///
-/// Fails if the value cannot be serialized.
-pub fn json(value: &impl serde::Serialize) -> Result<String, Failure> {
-    let text = serde_json::to_string_pretty(value).map_err(|error| Failure::internal(error.to_string()))?;
-    Ok(text + "\n")
+fn write(path: &Path, text: &str) -> Result<(), Failure> {
+    std::fs::write(path, text).map_err(|error| Failure::at(path, &error))
 }

@@ -1,27 +1,35 @@
 //! The program `check`: arguments and printing for [`raftlab_checker`], which explores every reachable state of small
 //! Raft clusters.
 //!
-//! [`cli`] is the command line, [`commands`] has one file for each command, and [`report`] formats their results.
+//! `cli` is the command line, [`commands`] has one file for each command, and [`report`] formats their results.
 
-pub mod cli;
+mod cli;
 pub mod commands;
 pub mod report;
 
-use raftlab_checker::search;
+use std::ffi::OsString;
+use std::process::ExitCode;
+use std::sync::atomic::Ordering;
+
+use clap::{CommandFactory, FromArgMatches};
+use raftlab_checker::search::INTERRUPTED;
 use raftlab_cli::console;
 use raftlab_units::exit;
 
+use crate::cli::Cli;
+
 /// Runs the program, and returns its exit code. The first argument is the program's name.
-pub fn main(arguments: Vec<std::ffi::OsString>) -> std::process::ExitCode {
-    let cli = <cli::Cli as clap::Parser>::parse_from(arguments);
+pub fn main(arguments: Vec<OsString>) -> ExitCode {
+    let matches = Cli::command().get_matches_from(arguments);
+    let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     console::log_to_stderr(&cli.common);
     // The first Ctrl-C stops the search and prints the results so far. The second one ends the program.
     let _ = ctrlc::set_handler(|| {
-        if search::INTERRUPTED.swap(true, std::sync::atomic::Ordering::Relaxed) {
+        if INTERRUPTED.swap(true, Ordering::Relaxed) {
             std::process::exit(130);
         }
     });
-    let exit = commands::dispatch(cli).unwrap_or_else(|failure| {
+    let exit = commands::dispatch(cli, cli::typed_flags(&matches)).unwrap_or_else(|failure| {
         console::print_error(&failure.message);
         if failure.exit == exit::USAGE {
             eprintln!("\nFor more information, try '--help'.");

@@ -1,373 +1,386 @@
-//! Reports of searches, as text and as JSON. JSON field names never change once published.
+//! Results of searches as text, as a page and as JSON.
 
-mod reach;
+use std::path::PathBuf;
 
-use std::fmt::Write as _;
-
-use raftlab_checker::memory;
-use raftlab_checker::search::{Coverage, Engine, Level, Limit, Outcome, Plan, Progress};
+use comfy_table::{CellAlignment, presets};
+use raftlab_checker::catalogue::Check;
+use raftlab_checker::search::{Engine, Plan, SearchResult, Violation, counted};
 use raftlab_cli::console::{self, Console, fit, wrap_list, wrap_words};
-use raftlab_model::{Bounds, Check, NO_GROWTH};
+use raftlab_explorer::{Coverage, Distribution, Level, Mode, Progress, Report, Spilled};
+use raftlab_model::{self as model, NO_GROWTH, RaftModel};
+use raftlab_units::Failure;
 use raftlab_units::format::{grouped, size};
 use raftlab_viewer::Verdict;
+use raftlab_viewer::overview::{self, Part};
 use serde::Serialize;
+use serde_json::{Value, json};
 
-pub use self::reach::{ProcessesReport, SpilledReport};
+use crate::cli::engine_name;
 
-/// Report of `check` and `check run`.
-#[derive(Debug, Serialize)]
-pub struct SuiteReport {
-    /// Name and version of the JSON format.
-    pub schema: &'static str,
-    /// Worst verdict of all worlds.
-    pub verdict: Verdict,
-    /// Exit code.
-    pub exit: u8,
-    /// Total time in seconds.
+/// Results of `check` and `check run`.
+pub(crate) struct Suite {
+    pub worlds: Vec<WorldReport>,
     pub seconds: f64,
-    /// Total number of distinct states. Symmetric states count once.
-    pub states: u64,
-    /// Total number of distinct states. Symmetric states count separately.
-    pub states_full: u64,
-    /// One report for each world.
-    pub checks: Vec<CheckReport>,
 }
 
-/// Report of one world.
-#[derive(Debug, Serialize)]
-pub struct CheckReport {
-    /// Name of the check.
-    pub name: String,
-    /// Bounds of the world.
+/// Result of one world.
+pub(crate) struct WorldReport {
+    pub check: &'static Check,
     pub bounds: String,
-    /// Verdict.
-    pub verdict: Verdict,
-    /// Name of the engine.
-    pub engine: &'static str,
-    /// Number of threads.
-    pub threads: usize,
-    /// Number of permutations of servers that symmetry reduction uses. 1 means no reduction.
-    pub symmetry: usize,
-    /// `states` if states were compared exactly, `fingerprints` if only their 64-bit fingerprints were.
-    pub told_apart_by: &'static str,
-    /// Number of distinct states. Symmetric states count once.
-    pub states: u64,
-    /// Number of distinct states. Symmetric states count separately.
-    pub states_full: u64,
-    /// Number of generated states, including duplicates.
-    pub generated: u64,
-    /// Number of steps from the initial state to the deepest state.
-    pub depth: u32,
-    /// Duration of the search in seconds.
-    pub seconds: f64,
-    /// Peak memory in bytes: of the explorer's tables, or of the whole process with another engine.
-    pub peak_bytes: u64,
-    /// Expected number of states missed because of hash collisions.
-    pub missed_states_expected: f64,
-    /// Limit that stopped the search, if any.
-    pub limit: Option<&'static str>,
-    /// Amount of data moved to disk, if `--spill` was given.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub spilled: Option<SpilledReport>,
-    /// Statistics on how the work was divided, if several processes shared the search.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub processes: Option<ProcessesReport>,
-    /// Results for all properties and witnesses.
-    pub properties: Vec<PropertyReport>,
-    /// Results for all kinds of action that the bounds allow.
-    pub actions: Vec<ActionReport>,
-    /// Results for each depth. Only the explorer reports them.
-    pub levels: Vec<LevelReport>,
+    /// The result, or the bug that ended the search.
+    pub result: Result<SearchResult, Failure>,
     /// Path of the counterexample, if a property is violated.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub trace: Option<String>,
-    /// Error message, if the search itself failed.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub error: Option<String>,
+    pub trace: Option<PathBuf>,
     /// Command that repeats this search.
     pub rerun: String,
 }
 
 /// Result for one property, or for one witness: a situation that the search must reach.
-#[derive(Debug, Serialize)]
-pub struct PropertyReport {
-    /// Name.
-    pub name: &'static str,
-    /// `always`, `step` or `liveness` for a property, `sometimes` for a witness.
-    pub kind: &'static str,
+#[derive(Serialize)]
+struct PropertyReport {
+    name: &'static str,
+    kind: PropertyKind,
     /// For a property, whether no explored state violates it. For a witness, whether it was reached.
-    pub holds: bool,
+    holds: bool,
     /// Number of steps to the violation, or to the witness. `None` if it was not found.
-    pub depth: Option<u32>,
+    depth: Option<usize>,
 }
 
-/// Results for one kind of action.
-#[derive(Debug, Serialize)]
-pub struct ActionReport {
-    /// Name of the kind.
-    pub name: &'static str,
-    /// Number of times that such an action was possible.
-    pub enabled: u64,
-    /// Number of times that such an action changed the state.
-    pub taken: u64,
-    /// Depth of the first state that such an action led to. `None` if there is none. Only the explorer reports it.
-    pub first_depth: Option<u32>,
+#[derive(Clone, Copy, Serialize)]
+#[serde(rename_all = "lowercase")]
+enum PropertyKind {
+    Always,
+    Step,
+    Liveness,
+    /// A witness.
+    Sometimes,
 }
 
-/// One level of a breadth-first search.
-#[derive(Debug, Serialize)]
-pub struct LevelReport {
-    /// Number of steps from the initial state.
-    pub depth: u32,
-    /// Number of distinct states that were first reached at this depth.
-    pub states: u64,
-    /// Number of steps that led to this depth, including those to known states.
-    pub generated: u64,
-}
-
-impl CheckReport {
-    /// Creates a report with the verdict ERROR. [`complete`](CheckReport::complete) fills in the result of the search.
-    pub fn new(name: &str, bounds: &Bounds, rerun: String, plan: &Plan) -> CheckReport {
-        CheckReport {
-            name: name.to_string(),
-            bounds: bounds.to_string(),
-            verdict: Verdict::Error,
-            engine: plan.engine.name(),
-            threads: plan.threads,
-            symmetry: 1,
-            told_apart_by: "fingerprints",
-            states: 0,
-            states_full: 0,
-            generated: 0,
-            depth: 0,
-            seconds: 0.0,
-            peak_bytes: 0,
-            missed_states_expected: 0.0,
-            limit: None,
-            spilled: None,
-            processes: None,
-            properties: Vec::new(),
-            actions: Vec::new(),
-            levels: Vec::new(),
-            trace: None,
-            error: None,
-            rerun,
-        }
+impl Suite {
+    /// Returns the worlds of each check.
+    fn checks(&self) -> impl Iterator<Item = &[WorldReport]> {
+        self.worlds.chunk_by(|one, next| one.check.name == next.check.name)
     }
 
-    /// Fills in the result of the search.
-    pub fn complete(&mut self, outcome: &Outcome) {
-        let progress = &outcome.progress;
-        self.verdict = outcome.verdict();
-        (self.states, self.states_full) = (progress.states, outcome.states_full);
-        (self.generated, self.depth) = (progress.generated, progress.depth);
-        self.symmetry = outcome.symmetry;
-        self.told_apart_by = if outcome.exact { "states" } else { "fingerprints" };
-        self.seconds = progress.elapsed.as_secs_f64();
-        self.peak_bytes = outcome.peak_bytes;
-        self.missed_states_expected = outcome.missed_states_expected;
-        self.limit = outcome.limit.map(Limit::name);
-        self.spilled = outcome.spilled.as_ref().map(SpilledReport::new);
-        self.processes = outcome.distribution.as_ref().map(ProcessesReport::new);
-        self.properties = properties(outcome);
-        self.actions = outcome.coverage.iter().map(ActionReport::new).collect();
-        self.levels = outcome.levels.iter().map(LevelReport::new).collect();
+    pub fn json(&self, plan: &Plan) -> Value {
+        let (states, full, _) = WorldReport::total(&self.worlds);
+        let checks: Value = self.worlds.iter().map(|world| world.json(plan)).collect();
+        json!({"schema": "raftlab-check/1", "seconds": self.seconds, "states": states, "states_full": full, "checks": checks})
     }
 
-    /// Returns the text for a search that failed.
-    pub fn failed_block(&self, console: &Console) -> String {
-        let (verdict, exit) = (paint(self.verdict, console), self.verdict.exit());
-        let error = self.error.as_deref().unwrap_or_default();
-        fit(&format!("{}VERDICT {verdict}  {error}   exit {exit}\nrerun   {}\n", self.heading(), self.rerun))
+    /// Returns a table with one row per check, for `--verbose`.
+    pub fn table(&self) -> String {
+        let rows = self.checks().map(|worlds| {
+            let (name, (states, _, seconds)) = (worlds[0].check.name.to_string(), WorldReport::total(worlds));
+            let verdict = WorldReport::worst(worlds).to_string();
+            [name, worlds.len().to_string(), grouped(states), format!("{seconds:.1}"), verdict]
+        });
+        table(["check", "worlds", "states", "seconds", "verdict"], rows)
     }
 
-    /// Returns the result as text for people. With `only_problems`, it leaves out what holds and what was reached.
-    pub fn block(&self, outcome: &Outcome, only_problems: bool, console: &Console) -> String {
-        let mut text = self.heading();
-        let _ = writeln!(text, "search  {} · {}", self.end(outcome), self.engine_line(outcome));
-        let (transitions, depth) = (grouped(self.generated), self.depth);
-        let explored = format!("{} · {transitions} transitions · depth {depth}", outcome.counted());
-        let _ = writeln!(text, "        {}", wrap_list(&explored, 8));
-        let (rate, memory) = (grouped(outcome.progress.rate()), size(self.peak_bytes));
-        let _ = writeln!(text, "        {:.1} s · {rate} states/s · {memory}", self.seconds);
-        text += &self.spilled.as_ref().map(SpilledReport::line).unwrap_or_default();
-        text += &self.processes.as_ref().map(ProcessesReport::line).unwrap_or_default();
-        let is_complete = outcome.limit.is_none() && outcome.violation.is_none();
-        for property in self.properties.iter().filter(|property| !(only_problems && property.holds)) {
-            let _ = writeln!(text, "  {}", property.line(is_complete, console));
-        }
-        text += &self.actions_line();
-        text += &self.odds_line(outcome);
-        let (verdict, exit) = (paint(self.verdict, console), self.verdict.exit());
-        let _ = writeln!(text, "VERDICT {verdict}  {}   exit {exit}", self.explanation(outcome));
-        let _ = writeln!(text, "rerun   {}", self.rerun);
-        fit(&text)
-    }
-
-    fn heading(&self) -> String {
-        format!("check   {:13} {}\n", self.name, wrap_list(&self.bounds, 22))
-    }
-
-    /// Returns one line for people: verdict, states, seconds and bounds.
-    pub fn summary(&self) -> String {
+    /// Returns the verdict of all checks.
+    pub fn summary(&self, console: &Console) -> String {
+        let (verdict, all) = (WorldReport::worst(&self.worlds), self.worlds.len());
+        let count = self.worlds.iter().filter(|world| world.verdict() == verdict).count();
+        let worlds = if count == all { format!("{all} worlds") } else { format!("{count} of {all} worlds") };
         format!(
-            "{:10} {:>11} states  {:>6.1} s  {}",
-            self.verdict,
-            grouped(self.states),
-            self.seconds,
-            self.bounds
+            "VERDICT {}  {} ({worlds})\n        {}\n",
+            paint(verdict, console),
+            verdict.explanation(),
+            self.effort()
         )
     }
 
-    /// Describes the engine and its settings.
-    fn engine_line(&self, outcome: &Outcome) -> String {
-        let threads = if self.threads == 1 { "1 thread" } else { &format!("{} threads", self.threads) };
-        let is_liveness_tested = || outcome.judged.iter().any(|property| property.is_liveness());
-        let symmetry = match (outcome.engine, self.symmetry) {
-            (Engine::Explorer, 1) if is_liveness_tested() => {
-                ", no symmetry reduction (not possible with liveness)"
-            }
-            (Engine::Explorer, 1) => ", no symmetry reduction",
-            (Engine::Explorer, _) => ", symmetry reduction",
-            _ => "",
-        };
-        format!("{}, {threads}{symmetry}", outcome.engine.name())
+    fn effort(&self) -> String {
+        let (states, full, _) = WorldReport::total(&self.worlds);
+        format!("{} in {:.1} s", counted(states, full), self.seconds)
     }
 
-    /// Describes how the search ended.
-    fn end(&self, outcome: &Outcome) -> &'static str {
-        if outcome.violation.is_some() {
-            return if self.verdict == Verdict::Violated {
-                "stopped at the first violation"
-            } else {
-                "stopped"
+    /// Returns the page: the result of all checks, and a part about each.
+    pub fn page(&self) -> String {
+        let verdict = WorldReport::worst(&self.worlds);
+        let about = "A world is a small cluster with limits, such as 3 servers, 2 terms and 1 crash. Each check explores \
+                     every state that its worlds can reach.";
+        let (title, text) = (verdict.explanation().to_string(), vec![self.effort() + ".", about.to_string()]);
+        let mut parts = vec![Part { title, verdict: Some(verdict), text, ..Part::default() }];
+        for worlds in self.checks() {
+            let Check { name, explores, why, .. } = worlds[0].check;
+            let link = |world: &WorldReport| {
+                let page = world.trace.as_ref()?.with_extension("html");
+                Some(("what went wrong, step by step".to_string(), page.file_name()?.display().to_string()))
             };
+            let summary = |world: &WorldReport| {
+                let (states, _, seconds) = WorldReport::total(std::slice::from_ref(world));
+                format!(
+                    "{:10} {:>11} states  {seconds:>6.1} s  {}",
+                    world.verdict(),
+                    grouped(states),
+                    world.bounds
+                )
+            };
+            parts.push(Part {
+                title: format!("{name}: {explores}"),
+                verdict: Some(WorldReport::worst(worlds)),
+                text: vec![format!("What could go wrong: {why}.")],
+                evidence: worlds.iter().map(summary).collect(),
+                has_columns: true,
+                links: worlds.iter().filter_map(link).collect(),
+                ..Part::default()
+            });
         }
-        outcome.limit.map_or("complete", Limit::description)
+        overview::page("Does Raft keep its promises?", &[], &parts)
+    }
+}
+
+impl WorldReport {
+    pub fn verdict(&self) -> Verdict {
+        self.result.as_ref().map_or(Verdict::Error, SearchResult::verdict)
     }
 
-    fn actions_line(&self) -> String {
-        let taken = self.actions.iter().filter(|action| action.taken > 0).count();
-        let mut line = format!("{taken} of {} kinds taken", self.actions.len());
-        let mut list = |description: &str, is_listed: &dyn Fn(&ActionReport) -> bool| {
-            let names: Vec<_> =
-                self.actions.iter().filter(|own| is_listed(own)).map(|action| action.name).collect();
-            if !names.is_empty() {
-                let _ = write!(line, "; {description}: {}", names.join(", "));
-            }
-        };
-        list("never possible", &|action| action.enabled == 0);
-        list("possible, but without effect", &|action| action.enabled > 0 && action.taken == 0);
-        format!("actions {}\n", wrap_words(&line, 8))
+    pub fn worst(worlds: &[WorldReport]) -> Verdict {
+        worlds.iter().map(WorldReport::verdict).fold(Verdict::Verified, Verdict::worse)
     }
 
-    /// Returns the line about the probability of missed states.
-    fn odds_line(&self, outcome: &Outcome) -> String {
-        let missed = self.missed_states_expected;
-        match (outcome.engine, outcome.exact, self.symmetry) {
-            (Engine::StaterightSimulation, ..) => String::new(),
-            (_, true, 1) => "odds    no state was missed: whole states were compared\n".to_string(),
-            (_, true, _) => {
-                format!("odds    probability of a missed state: {missed:.1e} (108-bit fingerprints)\n")
-            }
-            (_, false, _) => {
-                format!("odds    probability of a missed state: {missed:.1e} (64-bit fingerprints)\n")
-            }
-        }
-    }
-
-    /// Returns tables of levels and actions for `--verbose`, or nothing.
-    pub fn tables(&self, verbose: u8) -> String {
-        if verbose == 0 {
-            return String::new();
-        }
-        let levels = self.levels.iter();
-        let levels =
-            levels.map(|own| [u64::from(own.depth), own.states, own.generated].map(grouped).to_vec());
-        let actions = self.actions.iter().map(|own| {
-            let first = own.first_depth.map_or("-".to_string(), |depth| depth.to_string());
-            vec![own.name.to_string(), grouped(own.enabled), grouped(own.taken), first]
-        });
-        let levels = table(&["depth", "states", "generated"], levels);
-        let actions = table(&["action", "enabled", "taken", "first depth"], actions);
-        if self.levels.is_empty() { actions } else { levels + &actions }
-    }
-
-    /// Explains the verdict in one sentence.
-    fn explanation(&self, outcome: &Outcome) -> String {
-        match self.verdict {
-            Verdict::Verified | Verdict::ViolatedAsExpected => self.verdict.explanation().to_string(),
-            Verdict::Incomplete => match &outcome.violation {
-                Some(endless) => {
-                    let repeated = endless.story.most_repeated().map(|step| format!("; it repeats {step}"));
-                    format!(
-                        "no violation so far, but the search would never end: {}{}",
-                        endless.why,
-                        repeated.unwrap_or_default()
-                    )
-                }
-                None => format!("no violation so far; {}", outcome.limit.map_or("", Limit::description)),
-            },
-            Verdict::Vacuous => {
-                let missing = outcome.missing_witnesses().count();
-                let never = outcome.never_taken().count();
-                let actions = match never {
-                    0 => String::new(),
-                    _ => format!(", and {never} kinds of action were not taken"),
-                };
-                let witnesses = if missing == 1 { "witness was" } else { "witnesses were" };
-                format!("no violation, but {missing} {witnesses} not reached{actions}")
-            }
-            Verdict::Violated | Verdict::Unexpected | Verdict::Error => {
-                outcome.violation.as_ref().map_or(String::new(), |violation| {
-                    let shortest = if violation.shortest { " (the shortest way)" } else { "" };
-                    format!(
-                        "{} is violated after {} steps{shortest}: {}",
-                        violation.property.name,
-                        violation.story.steps.len(),
-                        violation.why
-                    )
-                })
-            }
-        }
+    /// Returns the sums of the distinct states, of those without symmetry reduction, and of the seconds.
+    fn total(worlds: &[WorldReport]) -> (u64, u64, f64) {
+        let reports = worlds.iter().flat_map(|world| &world.result).map(|result| &result.report);
+        reports.fold((0, 0, 0.0), |(states, full, seconds), Report { progress, full_states, .. }| {
+            (states + progress.states, full + full_states, seconds + progress.elapsed.as_secs_f64())
+        })
     }
 
     /// Returns one line for `-w simple`.
     pub fn line(&self) -> String {
-        format!("{}\t{}\t{}\t{}\t{:.1}\n", self.verdict, self.name, self.bounds, self.states, self.seconds)
+        let (states, _, seconds) = WorldReport::total(std::slice::from_ref(self));
+        format!("{}\t{}\t{}\t{states}\t{seconds:.1}\n", self.verdict(), self.check.name, self.bounds)
+    }
+
+    /// Returns the result as JSON. Field names never change once published. The explorer's [`Report`] explains the counts.
+    fn json(&self, plan: &Plan) -> Value {
+        let mut json = self
+            .result
+            .as_ref()
+            .map_or_else(|failure| json!({"error": failure.message}), |result| counts(result, plan));
+        (json["name"], json["bounds"], json["rerun"]) =
+            (json!(self.check.name), json!(self.bounds), json!(self.rerun));
+        (json["verdict"], json["trace"]) =
+            (json!(self.verdict()), json!(self.trace.as_ref().map(|path| path.to_string_lossy())));
+        json
+    }
+
+    /// Returns the result as text for people. With `only_problems`, it leaves out what holds and what was reached.
+    pub fn text(&self, plan: &Plan, only_problems: bool, console: &Console) -> String {
+        let mut lines = vec![format!("check   {:13} {}", self.check.name, wrap_list(&self.bounds, 22))];
+        if let Ok(result) = &self.result {
+            lines.push(format!("search  {} · {}", result.ending(), engine(result, plan)));
+            lines
+                .extend(figures(&result.report).iter().map(|line| format!("        {}", wrap_list(line, 8))));
+            let shown = properties(result).into_iter().filter(|property| !(only_problems && property.holds));
+            lines.extend(shown.map(|property| property.line(result.is_complete(), console)));
+            lines.push(format!("actions {}", wrap_words(&actions(result), 8)));
+            lines.extend(odds(&result.report, plan).map(|odds| format!("odds    {odds}")));
+        }
+        let (verdict, why) =
+            (self.verdict(), self.result.as_ref().map_or_else(ToString::to_string, explanation));
+        lines.push(format!("VERDICT {}  {why}   exit {}", paint(verdict, console), verdict.exit()));
+        lines.push(format!("rerun   {}", self.rerun));
+        lines.extend(self.trace.as_ref().map(|path| format!("trace   {}", path.display())));
+        fit(&(lines.join("\n") + "\n"))
+    }
+
+    /// Returns tables of levels and actions, for `--verbose`. Only the explorer has levels.
+    pub fn tables(&self) -> String {
+        let Ok(result) = &self.result else { return String::new() };
+        let levels = result
+            .report
+            .levels
+            .iter()
+            .map(|level| [level.depth.into(), level.states, level.generated].map(grouped));
+        let actions = result.actions().map(|&Coverage { kind, enabled, taken, first_depth }| {
+            [
+                kind.to_string(),
+                grouped(enabled),
+                grouped(taken),
+                first_depth.map_or("-".into(), |depth| depth.to_string()),
+            ]
+        });
+        table(["depth", "states", "generated"], levels)
+            + &table(["action", "enabled", "taken", "first depth"], actions)
     }
 }
 
-impl ActionReport {
-    fn new(seen: &Coverage) -> ActionReport {
-        let Coverage { kind, enabled, taken, first_depth } = *seen;
-        ActionReport { name: kind.name(), enabled, taken, first_depth }
+/// Returns whether states were compared exactly, and not by 64-bit fingerprints.
+fn is_exact(plan: &Plan) -> bool {
+    plan.engine == Engine::Explorer && plan.mode == Mode::Exact
+}
+
+/// Returns the JSON fields about a search that did not fail.
+fn counts(result: &SearchResult, plan: &Plan) -> Value {
+    let Report { progress, limit, levels, spilled, distribution, .. } = &result.report;
+    let level = |Level { depth, states, generated, .. }: &Level| json!({"depth": depth, "states": states, "generated": generated});
+    let action = |Coverage { kind, enabled, taken, first_depth }: &Coverage| json!({"name": kind, "enabled": enabled, "taken": taken, "first_depth": first_depth});
+    let spilled = spilled.map(|Spilled { runs, fingerprints, written, read, .. }| {
+        json!({"runs": runs, "fingerprints": fingerprints, "written": written, "read": read})
+    });
+    let processes = distribution.as_ref().map(|shared @ Distribution { processes, split_depth, queries, bytes, .. }| {
+        json!({"count": processes, "split_depth": split_depth, "asked": queries, "bytes": bytes, "imbalance": shared.imbalance()})
+    });
+    json!({
+        "engine": engine_name(plan.engine), "threads": plan.threads, "symmetry": result.report.symmetry,
+        "told_apart_by": if is_exact(plan) { "states" } else { "fingerprints" },
+        "states": progress.states, "states_full": result.report.full_states, "generated": progress.generated,
+        "depth": result.report.depth, "seconds": progress.elapsed.as_secs_f64(), "peak_bytes": result.report.peak_bytes,
+        "missed_states_expected": result.report.missed_states_expected, "spilled": spilled, "processes": processes,
+        "limit": limit.filter(|_| result.violation.is_none()).map(|limit| format!("{limit:?}").to_lowercase()),
+        "properties": properties(result), "actions": result.actions().map(action).collect::<Value>(),
+        "levels": levels.iter().map(level).collect::<Value>(),
+    })
+}
+
+/// Describes the engine and its settings.
+fn engine(result: &SearchResult, plan: &Plan) -> String {
+    let threads = if plan.threads == 1 { "1 thread" } else { &format!("{} threads", plan.threads) };
+    let symmetry = match (plan.engine, result.report.symmetry) {
+        (Engine::Explorer, 1) if !result.setup.liveness.is_empty() => {
+            ", no symmetry reduction (not possible with liveness)"
+        }
+        (Engine::Explorer, 1) => ", no symmetry reduction",
+        (Engine::Explorer, _) => ", symmetry reduction",
+        _ => "",
+    };
+    format!("{}, {threads}{symmetry}", engine_name(plan.engine))
+}
+
+/// Returns lines about the size and the cost of a search, about what it moved to disk, and about its processes.
+fn figures(
+    Report { progress, full_states, depth, peak_bytes, spilled, distribution, .. }: &Report<RaftModel>,
+) -> Vec<String> {
+    let (states, seconds) = (counted(progress.states, *full_states), progress.elapsed.as_secs_f64());
+    let mut lines = vec![
+        format!("{states} · {} transitions · depth {depth}", grouped(progress.generated)),
+        format!("{seconds:.1} s · {} states/s · {}", grouped(progress.rate()), size(*peak_bytes as u64)),
+    ];
+    if let Some(Spilled { runs, fingerprints, written, read, .. }) = *spilled {
+        let (prints, written, read) = (grouped(fingerprints), size(written), size(read));
+        lines.push(format!(
+            "moved to disk {runs} times · {prints} fingerprints · {written} written · {read} read"
+        ));
+    }
+    if let Some(shared) = distribution {
+        let (lookups, sent, imbalance) = (grouped(shared.queries), size(shared.bytes), shared.imbalance());
+        let divided = shared.split_depth.map_or("too few states to divide".to_string(), |depth| {
+            format!("divided from depth {depth} · {lookups} lookups · {sent} sent · imbalance {imbalance:.2}")
+        });
+        lines.push(format!("{} processes · {divided}", shared.processes));
+    }
+    lines
+}
+
+/// Says how many kinds of action were taken, and names the others.
+fn actions(result: &SearchResult) -> String {
+    let (taken, others): (Vec<_>, Vec<_>) = result.actions().partition(|action| action.taken > 0);
+    let list = |heading: &str, was_possible: bool| {
+        let names: Vec<_> = others
+            .iter()
+            .filter(|action| (action.enabled > 0) == was_possible)
+            .map(|action| action.kind)
+            .collect();
+        if names.is_empty() { String::new() } else { format!("; {heading}: {}", names.join(", ")) }
+    };
+    let (never, idle) = (list("never possible", false), list("possible, but without effect", true));
+    format!("{} of {} kinds taken{never}{idle}", taken.len(), taken.len() + others.len())
+}
+
+/// Describes the probability of missed states. Random walks have none.
+fn odds(report: &Report<RaftModel>, plan: &Plan) -> Option<String> {
+    if is_exact(plan) && report.symmetry == 1 {
+        return Some("no state was missed: whole states were compared".to_string());
+    }
+    let (missed, bits) = (report.missed_states_expected, if is_exact(plan) { 108 } else { 64 });
+    let odds = format!("probability of a missed state: {missed:.1e} ({bits}-bit fingerprints)");
+    (plan.engine != Engine::StaterightSimulation).then_some(odds)
+}
+
+/// Explains the verdict in one sentence.
+fn explanation(result: &SearchResult) -> String {
+    match (result.verdict(), &result.violation) {
+        (Verdict::Incomplete, Some(Violation { story, why, .. })) => {
+            let repeated = story.most_repeated().map_or(String::new(), |step| format!("; it repeats {step}"));
+            format!("no violation so far, but the search would never end: {why}{repeated}")
+        }
+        (_, Some(Violation { property, story, why, shortest })) => {
+            let shortest = if *shortest { " (the shortest way)" } else { "" };
+            format!("{} is violated after {} steps{shortest}: {why}", property.name, story.steps.len())
+        }
+        (Verdict::Incomplete, None) => format!("no violation so far; {}", result.ending()),
+        (Verdict::Vacuous, None) => {
+            let missing = result.witnesses.iter().filter(|(_, depth)| depth.is_none()).count();
+            let never = result.actions().filter(|action| action.taken == 0).count();
+            let actions =
+                if never == 0 { "" } else { &format!(", and {never} kinds of action were not taken") };
+            let witnesses = if missing == 1 { "witness was" } else { "witnesses were" };
+            format!("no violation, but {missing} {witnesses} not reached{actions}")
+        }
+        (verdict, None) => verdict.explanation().to_string(),
     }
 }
 
-impl LevelReport {
-    fn new(level: &Level) -> LevelReport {
-        let Level { depth, states, generated } = *level;
-        LevelReport { depth, states, generated }
+/// Returns the results for all properties, then for all witnesses.
+fn properties(result: &SearchResult) -> Vec<PropertyReport> {
+    let always = result.setup.judged().map(|property| {
+        let violation =
+            result.violation.as_ref().filter(|violation| violation.property.name == property.name);
+        let kind = match property.check {
+            model::Check::Step(_) | model::Check::Recovery(_) | model::Check::Core(_) => PropertyKind::Step,
+            model::Check::Liveness(_) => PropertyKind::Liveness,
+            _ => PropertyKind::Always,
+        };
+        let depth = violation.map(|violation| violation.story.steps.len());
+        PropertyReport { name: property.name, kind, holds: depth.is_none(), depth }
+    });
+    let witness = |&(name, depth)| PropertyReport {
+        name,
+        kind: PropertyKind::Sometimes,
+        depth,
+        holds: depth.is_some(),
+    };
+    always.chain(result.witnesses.iter().map(witness)).collect()
+}
+
+impl PropertyReport {
+    /// Returns one line of text. Only a complete search can show that a property holds or that a witness is out of
+    /// reach.
+    fn line(&self, is_complete: bool, console: &Console) -> String {
+        let (good, doubtful) = (console.green("✔"), console.yellow("✗"));
+        let (mark, result) = match (self.kind, self.depth) {
+            (PropertyKind::Sometimes, Some(depth)) => (good, format!("reached after {depth} steps")),
+            (PropertyKind::Sometimes, None) if is_complete => {
+                (doubtful, "NEVER REACHED; try larger bounds".into())
+            }
+            (PropertyKind::Sometimes, None) => ("·".into(), "not reached so far".into()),
+            (_, Some(depth)) if self.name == NO_GROWTH => (doubtful, format!("endless after {depth} steps")),
+            (_, Some(depth)) => (console.red("✗"), format!("VIOLATED after {depth} steps")),
+            (_, None) if !is_complete => ("·".into(), "not violated so far".into()),
+            (PropertyKind::Liveness, None) => {
+                (good, "holds from every state, if no more faults happen".into())
+            }
+            (_, None) => (good, "holds".into()),
+        };
+        format!("  {mark} {:44}  {result}", self.name)
     }
 }
 
 /// Describes the progress: states, rate, depth, memory, and the share of duplicates.
 pub fn describe(progress: &Progress) -> String {
     // Both counters change while they are read, so there can be more new states than generated ones.
-    let fresh = progress.states.min(progress.generated);
-    let duplicates = 100 - 100 * fresh / progress.generated.max(1);
-    format!(
-        "{} states · {}/s · depth {} · {} · {duplicates} % duplicates",
-        grouped(progress.states),
-        grouped(progress.rate()),
-        progress.depth,
-        size(progress.table_bytes.unwrap_or_else(memory::current)),
-    )
+    let duplicates = 100.0 * progress.duplicates().max(0.0);
+    let (states, rate, memory) =
+        (grouped(progress.states), grouped(progress.rate()), size(progress.bytes as u64));
+    format!("{states} states · {rate}/s · depth {} · {memory} · {duplicates:.0} % duplicates", progress.depth)
 }
 
 /// Returns the colored symbol of a verdict: `✔`, `…` or `✗`.
-pub fn mark(verdict: Verdict, console: &Console) -> String {
+pub(crate) fn mark(verdict: Verdict, console: &Console) -> String {
     match verdict {
         Verdict::Verified | Verdict::ViolatedAsExpected => console.green("✔"),
         Verdict::Incomplete => console.yellow("…"),
@@ -375,72 +388,8 @@ pub fn mark(verdict: Verdict, console: &Console) -> String {
     }
 }
 
-/// Returns a table with right-aligned numbers.
-pub fn table(head: &[&str], rows: impl Iterator<Item = Vec<String>>) -> String {
-    use comfy_table::{Cell, CellAlignment, presets};
-    let mut table = console::table(presets::UTF8_BORDERS_ONLY);
-    table.set_header(head);
-    let is_number = |text: &str| text.chars().all(|of| of.is_ascii_digit() || ",.-×".contains(of));
-    let cell = |text: String| {
-        let side = if is_number(&text) { CellAlignment::Right } else { CellAlignment::Left };
-        Cell::new(text).set_alignment(side)
-    };
-    table.add_rows(rows.map(|row| row.into_iter().map(cell).collect::<Vec<_>>()));
-    format!("{table}\n")
-}
-
-impl PropertyReport {
-    /// Returns one line of text. Only a complete search can show that a property holds or that a witness is out of
-    /// reach.
-    fn line(&self, is_complete: bool, console: &Console) -> String {
-        let (mark, result) = match (self.kind, self.holds, self.depth) {
-            ("sometimes", true, depth) => {
-                (console.green("✔"), format!("reached after {} steps", depth.unwrap_or_default()))
-            }
-            ("sometimes", false, _) if is_complete => {
-                (console.yellow("✗"), "NEVER REACHED; try larger bounds".to_string())
-            }
-            ("sometimes", false, _) => ("·".to_string(), "not reached so far".to_string()),
-            ("liveness", true, _) if is_complete => {
-                (console.green("✔"), "holds from every state, if no more faults happen".to_string())
-            }
-            (_, false, depth) if self.name == NO_GROWTH => {
-                (console.yellow("✗"), format!("endless after {} steps", depth.unwrap_or_default()))
-            }
-            (_, false, depth) => {
-                (console.red("✗"), format!("VIOLATED after {} steps", depth.unwrap_or_default()))
-            }
-            (_, true, _) if is_complete => (console.green("✔"), "holds".to_string()),
-            (_, true, _) => ("·".to_string(), "not violated so far".to_string()),
-        };
-        format!("{mark} {:44}  {result}", self.name)
-    }
-}
-
-/// Returns the results for all properties, then for all witnesses.
-fn properties(outcome: &Outcome) -> Vec<PropertyReport> {
-    let violated = outcome.violation.as_ref();
-    let always = outcome.judged.iter().map(|property| {
-        let depth = violated.filter(|violation| violation.property.name == property.name);
-        let depth = depth.map(|violation| u32::try_from(violation.story.steps.len()).unwrap_or(u32::MAX));
-        let kind = match property.check {
-            Check::Step(_) | Check::Recovery(_) | Check::Core(_) => "step",
-            Check::Liveness(_) => "liveness",
-            Check::One(_) | Check::Pair(_) | Check::All(_) | Check::NoPanic | Check::NoGrowth => "always",
-        };
-        PropertyReport { name: property.name, kind, holds: depth.is_none(), depth }
-    });
-    let sometimes = outcome.witnesses.iter().map(|(name, depth)| PropertyReport {
-        name,
-        kind: "sometimes",
-        holds: depth.is_some(),
-        depth: *depth,
-    });
-    always.chain(sometimes).collect()
-}
-
 /// Returns the verdict in its color.
-pub fn paint(verdict: Verdict, console: &Console) -> String {
+pub(crate) fn paint(verdict: Verdict, console: &Console) -> String {
     let text = verdict.to_string();
     match verdict {
         Verdict::Verified => console.green(&text),
@@ -449,51 +398,10 @@ pub fn paint(verdict: Verdict, console: &Console) -> String {
     }
 }
 
-impl SuiteReport {
-    /// Creates the report of all worlds. With `allow_incomplete`, the exit code of an incomplete search is 0.
-    pub fn new(checks: Vec<CheckReport>, seconds: f64, allow_incomplete: bool) -> SuiteReport {
-        let verdict = checks.iter().fold(Verdict::Verified, |worst, check| worst.worse(check.verdict));
-        let exit = if verdict == Verdict::Incomplete && allow_incomplete { 0 } else { verdict.exit() };
-        let states = checks.iter().map(|check| check.states).sum();
-        let states_full = checks.iter().map(|check| check.states_full).sum();
-        SuiteReport { schema: "raftlab-check/1", verdict, exit, seconds, states, states_full, checks }
-    }
-
-    /// Returns a table with one row per check, for `--verbose`.
-    pub fn table(&self) -> String {
-        let row = |worlds: &[CheckReport]| {
-            let verdict = worlds.iter().fold(Verdict::Verified, |worst, world| worst.worse(world.verdict));
-            vec![
-                worlds[0].name.clone(),
-                worlds.len().to_string(),
-                grouped(worlds.iter().map(|world| world.states).sum()),
-                format!("{:.1}", worlds.iter().map(|world| world.seconds).sum::<f64>()),
-                verdict.to_string(),
-            ]
-        };
-        let rows = self.checks.chunk_by(|one, next| one.name == next.name).map(row);
-        table(&["check", "worlds", "states", "seconds", "verdict"], rows)
-    }
-
-    /// Returns the verdict of all checks.
-    pub fn summary(&self, console: &Console) -> String {
-        let symmetric = if self.states_full == self.states {
-            String::new()
-        } else {
-            format!(" ({} without symmetry)", grouped(self.states_full))
-        };
-        let count = self.checks.iter().filter(|check| check.verdict == self.verdict).count();
-        let worlds = if count == self.checks.len() {
-            format!("{count} worlds")
-        } else {
-            format!("{count} of {} worlds", self.checks.len())
-        };
-        format!(
-            "VERDICT {}  {} ({worlds})\n        {} states{symmetric} in {:.1} s\n",
-            paint(self.verdict, console),
-            self.verdict.explanation(),
-            grouped(self.states),
-            self.seconds,
-        )
-    }
+/// Returns a table in which all columns but the first are right-aligned. Without rows, it is empty.
+fn table<const N: usize>(head: [&str; N], rows: impl Iterator<Item = [String; N]>) -> String {
+    let mut table = console::table(presets::UTF8_BORDERS_ONLY);
+    table.set_header(head).add_rows(rows);
+    table.column_iter_mut().skip(1).for_each(|column| column.set_cell_alignment(CellAlignment::Right));
+    if table.is_empty() { String::new() } else { format!("{table}\n") }
 }

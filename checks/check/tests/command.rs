@@ -93,11 +93,8 @@ fn a_random_walk_with_a_violation_writes_a_trace_that_replays() {
     let report = json(&output);
     assert_eq!((exit(&output), &report["verdict"]), (12, &"VIOLATED".into()));
     let again = check("violated", &args);
-    assert_eq!(
-        json(&again)["violation_steps"],
-        report["violation_steps"],
-        "the same seed must have the same result"
-    );
+    assert!(report["violation"]["steps"].is_u64());
+    assert_eq!(json(&again)["violation"], report["violation"], "the same seed must have the same result");
     let trace = report["trace"].as_str().expect("a trace");
     let replayed = check("violated", &["replay", trace, "-w", "json"]);
     assert_eq!((exit(&replayed), &json(&replayed)["reproduced"]), (0, &true.into()));
@@ -222,7 +219,7 @@ fn two_processes_can_share_a_search() {
     let hosts = format!("# addresses\n{}\n\n{} # the second\n", ports[0], ports[1]);
     fs::write(scratch("shared").join("hosts"), hosts).expect("a file");
     let start = |process: &str| {
-        let args = [&world[..], &["--workers", "2", "--hosts", "hosts", "--process", process, "-o", process]];
+        let args = [&world[..], &["--threads", "2", "--hosts", "hosts", "--process", process, "-o", process]];
         let mut command = crate::check();
         command
             .args(args.concat())
@@ -308,6 +305,22 @@ fn weaken_finds_the_shortest_counterexample() {
     );
 }
 
+/// The tests run in a scratch directory, as an installed program does.
+#[test]
+fn writing_the_gallery_needs_its_directory() {
+    let _ = fs::remove_dir_all(scratch("gallery").join("counterexamples"));
+    let args = ["weaken", "persist-vote", "--write"];
+    assert_eq!(exit(&check("gallery", &args)), 2);
+    let dir = scratch("gallery/counterexamples");
+    assert_eq!(exit(&check("gallery", &args)), 0);
+    let steps = |path: &std::path::Path| {
+        let text = fs::read_to_string(path).expect("a trace");
+        raftlab_checker::trace::Trace::parse(&text).expect("it is valid").steps
+    };
+    assert_eq!(steps(&dir.join("persist-vote.trace")), steps(TRACE.as_ref()));
+    assert!(dir.join("README.md").is_file());
+}
+
 #[test]
 fn mistyped_names_get_suggestions() {
     for (args, near) in [
@@ -316,7 +329,7 @@ fn mistyped_names_get_suggestions() {
         (&["list", "rulez"], "rules"),
         (&["random", "crsh"], "`crash`"),
         (&["explore", "elektion"], "`election`"),
-        (&["replay", TRACE, "--only", "PreVotes"], "`PreVote`"),
+        (&["replay", TRACE, "--only", "PreVotes"], "'PreVote'"),
     ] {
         let output = check("typos", args);
         assert_eq!(exit(&output), 2, "{args:?}");
@@ -356,7 +369,18 @@ fn invalid_bounds_are_rejected() {
 /// The command in the last line of a report repeats the search.
 #[test]
 fn the_rerun_command_repeats_the_search() {
-    let args = ["run", "crash", "--world", "1", "--engine", "stateright-dfs", "-w", "json"];
+    let args = [
+        "run",
+        "crash",
+        "--world",
+        "1",
+        "--engine",
+        "stateright-dfs",
+        "--pre-vote=off",
+        "--allow-incomplete",
+        "-w",
+        "json",
+    ];
     let first = json(&check("rerun", &args));
     let world = &first["checks"][0];
     let line = world["rerun"].as_str().expect("a rerun line").to_string();

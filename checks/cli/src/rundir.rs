@@ -11,23 +11,23 @@ use raftlab_units::Failure;
 pub struct RunDir(PathBuf);
 
 impl RunDir {
-    /// Creates the directory `out`. If that is `None`, creates `runs/<utc>-<verb>-<process id>`, and links
+    /// Creates the directory `out`. If that is `None`, creates `runs/<utc>-<command>-<process id>`, and links
     /// `runs/latest` to it.
     ///
     /// # Errors
     ///
     /// Fails if the directory cannot be created or written.
-    pub fn create(out: Option<&Path>, verb: &str) -> Result<RunDir, Failure> {
-        let dir = out.map_or_else(|| fresh(verb), Path::to_path_buf);
-        fs::create_dir_all(&dir).map_err(|error| Failure::at(&dir, &error))?;
-        let run = RunDir(dir);
-        run.write("verdict.txt", "UNFINISHED\n")?;
-        if out.is_none()
-            && let Some(name) = run.0.file_name()
-        {
+    pub fn create(out: Option<&Path>, command: &str) -> Result<RunDir, Failure> {
+        let dir = out.map_or_else(|| fresh(command), Path::to_path_buf);
+        let probe = dir.join(format!(".probe-{}", std::process::id()));
+        let written = fs::create_dir_all(&dir)
+            .and_then(|()| fs::write(&probe, ""))
+            .and_then(|()| fs::remove_file(&probe));
+        written.map_err(|error| Failure::at(&dir, &error))?;
+        if let (None, Some(name)) = (out, dir.file_name()) {
             link_latest(Path::new(name));
         }
-        Ok(run)
+        Ok(RunDir(dir))
     }
 
     /// Writes a file into the directory and returns its path.
@@ -57,19 +57,7 @@ pub fn link_latest(to: &Path) {
     let _ = std::os::unix::fs::symlink(to, link);
 }
 
-/// Creates `dir` if necessary, and tests that files can be written there.
-///
-/// # Errors
-///
-/// Fails if the directory cannot be created or written.
-pub fn make_writable(dir: &Path) -> Result<(), Failure> {
-    let probe = dir.join(format!(".probe-{}", std::process::id()));
-    let written =
-        fs::create_dir_all(dir).and_then(|()| fs::write(&probe, "")).and_then(|()| fs::remove_file(&probe));
-    written.map_err(|error| Failure::at(dir, &error))
-}
-
-fn fresh(verb: &str) -> PathBuf {
+fn fresh(command: &str) -> PathBuf {
     let now = jiff::Timestamp::now().strftime("%Y%m%dT%H%M%SZ").to_string();
-    Path::new("runs").join(format!("{now}-{verb}-{}", std::process::id()))
+    Path::new("runs").join(format!("{now}-{command}-{}", std::process::id()))
 }

@@ -15,7 +15,11 @@
 //! takes: all quick worlds together finish within two minutes on two cores, all deep ones within ten minutes and 4 GiB.
 //! A world that needs more ends as INCOMPLETE.
 
-use raftlab_model::{Bounds, Property, Witness};
+#[allow(clippy::wildcard_imports, reason = "the table uses every witness")]
+use raftlab_model::witness::*;
+use raftlab_model::{Bounds, Property, Setup};
+use raftlab_units::Failure;
+use raftlab_units::suggest::unknown;
 
 /// One subject, such as elections, explored in several worlds (small clusters with bounds).
 #[derive(Debug)]
@@ -39,8 +43,8 @@ pub struct Check {
 pub struct Scope {
     /// Bounds, written as in reports and traces.
     pub bounds: &'static str,
-    /// Names of the situations that the search must reach.
-    pub witnesses: &'static [&'static str],
+    /// Situations that the search must reach.
+    pub witnesses: &'static [&'static Witness],
     /// Names of the liveness properties. Each is tested from every state, on a schedule without further faults.
     pub liveness: &'static [&'static str],
 }
@@ -513,22 +517,27 @@ pub const CHECKS: &[Check] = &[
 ];
 
 /// Returns a world in which only safety properties are tested.
-const fn world(bounds: &'static str, witnesses: &'static [&'static str]) -> Scope {
+const fn world(bounds: &'static str, witnesses: &'static [&'static Witness]) -> Scope {
     live_world(bounds, witnesses, &[])
 }
 
 /// Returns a world in which liveness properties are tested too.
 const fn live_world(
     bounds: &'static str,
-    witnesses: &'static [&'static str],
+    witnesses: &'static [&'static Witness],
     liveness: &'static [&'static str],
 ) -> Scope {
     Scope { bounds, witnesses, liveness }
 }
 
 /// Returns the check with this name.
-pub fn named(name: &str) -> Option<&'static Check> {
-    CHECKS.iter().find(|check| check.name == name)
+///
+/// # Errors
+///
+/// Fails with suggestions if there is none.
+pub fn named(name: &str) -> Result<&'static Check, Failure> {
+    let found = CHECKS.iter().find(|check| check.name == name);
+    found.ok_or_else(|| Failure::usage(unknown("check", name, CHECKS.iter().map(|check| check.name))))
 }
 
 impl Check {
@@ -561,100 +570,20 @@ impl Scope {
         self.bounds.parse().expect("bounds in the catalogue are valid")
     }
 
-    /// Looks up the witnesses by name: the situations that the search must reach.
+    /// Returns the setup of a search of this world.
     ///
     /// # Panics
     ///
-    /// Panics if a name is unknown. A test looks up the names of every world.
-    pub fn witnesses(&self) -> Vec<&'static Witness> {
-        self.witnesses
-            .iter()
-            .map(|name| Witness::named(name).expect("witnesses in the catalogue exist"))
-            .collect()
-    }
-
-    /// Looks up the liveness properties.
-    ///
-    /// # Panics
-    ///
-    /// Panics if a name is unknown. A test looks up the names of every world.
-    pub fn liveness(&self) -> Vec<&'static Property> {
-        self.liveness
-            .iter()
-            .map(|name| Property::named(name).expect("properties in the catalogue exist"))
-            .collect()
+    /// Panics if a liveness property is unknown. A test looks up those of every world.
+    pub fn setup(&self) -> Setup {
+        let liveness = self.liveness.iter().map(|name| Property::named(name).expect("the property exists"));
+        Setup {
+            witnesses: self.witnesses.to_vec(),
+            liveness: liveness.collect(),
+            ..Setup::new(self.bounds())
+        }
     }
 }
-
-// Witnesses: elections, replication and crashes.
-const LEADER_ELECTED: &str = "a leader was elected";
-const RIVAL_CANDIDATES: &str = "two servers campaigned in the same term";
-const SECOND_LEADER: &str = "two servers led, in different terms";
-const TWO_LEADERS_AT_ONCE: &str = "two leaders at once, of different terms";
-const LEADER_STEPPED_DOWN: &str = "a leader stepped down";
-const VOTE_CAST: &str = "a vote was cast for another server";
-const NOOP_COMMITTED: &str = "a no-op was committed";
-const COMMAND_COMMITTED: &str = "a command was committed";
-const TWO_COMMANDS_COMMITTED: &str = "two commands were committed";
-const FOLLOWER_COMMITTED: &str = "a follower learned of a commit";
-const ENTRY_TRUNCATED: &str = "an entry was truncated";
-const NEXT_INDEX_DECREMENTED: &str = "a leader decremented nextIndex";
-const OLDER_TERM_COMMITTED: &str = "an entry from an earlier term was committed";
-const OLDER_TERM_NOT_COMMITTED: &str = "an entry from an earlier term was on a majority, but not committed";
-const TWO_ENTRIES_MISSING: &str = "a follower lacked two entries";
-const LEADER_CRASHED: &str = "a leader crashed";
-const LEADER_REELECTED: &str = "a server led in two terms";
-const UNSYNCED_WRITES_LOST: &str = "a crash lost unsynced writes";
-const COMMIT_SURVIVED_CRASH: &str = "a committed entry survived a crash";
-
-// Witnesses: pre-vote, check-quorum and leadership transfer.
-const PRE_VOTE_WON: &str = "a pre-candidate became a candidate";
-const PRE_VOTE_ABANDONED: &str = "a pre-candidate gave up and followed a leader";
-const LEADER_CONTACT_LOST: &str = "a follower lost its leader";
-const STEPPED_DOWN_IN_TERM: &str = "a leader stepped down without a new term";
-const TRANSFERRED: &str = "a follower campaigned without a pre-vote";
-const TRANSFER_ABANDONED: &str = "a leadership transfer was abandoned";
-
-// Witnesses: membership.
-const LEARNER_JOINED: &str = "a learner joined";
-const LEARNER_PROMOTED: &str = "a learner became a voter";
-const VOTER_LEFT: &str = "a voter left";
-const CHANGE_COMMITTED: &str = "a configuration change was committed";
-const TWO_CHANGES_COMMITTED: &str = "two configuration changes were committed";
-const CHANGE_ROLLED_BACK: &str = "a configuration change was rolled back";
-const LEADER_REMOVED_ITSELF: &str = "a leader committed its own removal";
-const NEW_SERVER_LED: &str = "a server that joined later became leader";
-
-// Witnesses: reads and leases.
-const READ_AFTER_ROUND: &str = "a read was answered after a heartbeat round";
-const TWO_READS_AT_ONCE: &str = "two reads waited at once";
-const READ_WAITED_FOR_NOOP: &str = "a read waited for the no-op";
-const READ_THROUGH_LOG: &str = "a read was answered through the log";
-const READ_AT_REPLACED_LEADER: &str = "a replaced leader received a read";
-const READ_WITHOUT_ROUND: &str = "a read was answered without a heartbeat round";
-const LEASE_EXPIRED: &str = "a lease expired";
-const LEASE_GIVEN_UP: &str = "a leader gave up its lease early";
-const PROMISE_KEPT_AFTER_RESTART: &str = "a restarted server kept its lease promise";
-const LONGER_PROMISE_KEPT: &str = "a server restarted with other settings and kept its longer lease promise";
-const OLD_PROMISE_EXPIRED: &str = "a lease promise from before a restart expired";
-
-// Witnesses: snapshots.
-const LOG_COMPACTED: &str = "a log was compacted";
-const SNAPSHOT_PART_RECEIVED: &str = "a follower received part of a snapshot";
-const SNAPSHOT_INSTALLED: &str = "a snapshot was installed";
-const SNAPSHOT_REPLACED_LOG: &str = "a snapshot replaced a conflicting log";
-const RESTARTED_FROM_SNAPSHOT: &str = "a server restarted from a snapshot";
-const COMPACTED_SERVER_ELECTED: &str = "a server with a compacted log was elected";
-const GREW_AND_SHRANK: &str = "a cluster grew from three voters to five and shrank again, under two leaders";
-const COMMITTED_AFTER_SNAPSHOT: &str = "a follower with a snapshot learned of a commit";
-const CHANGE_COMPACTED: &str = "a configuration change was compacted";
-const CONFIGURATION_IN_SNAPSHOT: &str = "a snapshot brought a new configuration";
-
-// Witnesses: client retries.
-const DUPLICATE_SKIPPED: &str = "a command was committed twice and executed once";
-const RETRY_ANSWERED: &str = "the session table answered a retry";
-const RETRY_AT_NEW_LEADER: &str = "a client retried at another leader";
-const RETRY_AFTER_CRASH: &str = "a session table rebuilt after a crash answered a retry";
 
 // Liveness properties.
 const LEADER_EMERGES: &str = "a leader emerges";

@@ -32,9 +32,13 @@ pub fn explain(before: &Server, input: &Event, after: &Server, output: &StepOutp
 /// Returns kind and description of an event at server `id`.
 pub fn describe(id: NodeId, input: &Event) -> (Kind, String) {
     match input {
-        Event::Deliver { from, message } => (Kind::Deliver, format!("{id} receives {} from {from}", message.body.name())),
+        Event::Deliver { from, message } => {
+            (Kind::Deliver, format!("{id} receives {} from {from}", message.body.name()))
+        }
         Event::Tick(tick) => describe_tick(id, *tick),
-        Event::Fault(fault) => (if fault.is_restart() { Kind::Crash } else { Kind::Fault }, fault_words(id, *fault).0),
+        Event::Fault(fault) => {
+            (if fault.is_restart() { Kind::Crash } else { Kind::Fault }, fault_words(id, *fault).0)
+        }
     }
 }
 
@@ -49,9 +53,16 @@ impl Reason {
     }
 }
 
-fn of_delivery(was: &Raft, from: NodeId, message: &Message, after: &Server, output: &StepOutput) -> Vec<Reason> {
+fn of_delivery(
+    was: &Raft,
+    from: NodeId,
+    message: &Message,
+    after: &Server,
+    output: &StepOutput,
+) -> Vec<Reason> {
     let (id, is, term) = (was.id(), &after.raft, after.raft.term());
-    let newer_term = (term > was.term()).then(|| format!("{id} saw term {term}, newer than its own {} (§5.1)", was.term()));
+    let newer_term = (term > was.term())
+        .then(|| format!("{id} saw term {term}, newer than its own {} (§5.1)", was.term()));
     let mut replies = output.sent.iter().filter(|(to, _)| *to == from).map(|(_, reply)| &reply.body);
     let refusal = replies.find_map(|reply| of_refusal(was, from, message, is, reply));
     let mut reasons = Vec::new();
@@ -84,16 +95,23 @@ fn of_refusal(was: &Raft, from: NodeId, request: &Message, is: &Raft, reply: &Bo
             Some(vote) if vote != from && was.term() == term => {
                 format!("{id} did not grant: it voted for {vote} in term {term} (§5.2)")
             }
-            _ => format!("{id} did not grant: its log ends in {end}, newer than the candidate's {last} (§5.4.1)"),
+            _ => format!(
+                "{id} did not grant: its log ends in {end}, newer than the candidate's {last} (§5.4.1)"
+            ),
         },
-        (Body::AppendEntries { prev, .. }, Body::AppendReply { answer: AppendResult::Rejected { .. }, .. }) => {
+        (
+            Body::AppendEntries { prev, .. },
+            Body::AppendReply { answer: AppendResult::Rejected { .. }, .. },
+        ) => {
             let held = was.log().term_at(prev.index).map(|term| LogId::new(term, prev.index).to_string());
             let held = held.as_deref().unwrap_or("nothing");
             format!("{id} did not append: at index {} it holds {held}, not {prev} (§5.3)", prev.index)
         }
         (Body::PreVote { last }, Body::PreVoteReply { granted: false, .. }) => match was.leader() {
             Some(leader) if leader == id => format!("{id} refuses the pre-vote: it is the leader (D 9.6)"),
-            Some(leader) if *last >= end => format!("{id} refuses the pre-vote: it hears from {leader} (D 9.6)"),
+            Some(leader) if *last >= end => {
+                format!("{id} refuses the pre-vote: it hears from {leader} (D 9.6)")
+            }
             _ => format!("{id} would not vote for {from}: its log ends in {end} (D 9.6)"),
         },
         _ => return None,
@@ -123,7 +141,9 @@ fn of_election(was: &Raft, from: NodeId, message: &Message, is: &Raft) -> Option
 
 /// Explains why a leader does not commit an entry that a majority has stored (Figure 8).
 fn of_no_commit(was: &Raft, message: &Message, is: &Raft) -> Option<String> {
-    let Body::AppendReply { answer: AppendResult::Accepted { matched }, .. } = message.body else { return None };
+    let Body::AppendReply { answer: AppendResult::Accepted { matched }, .. } = message.body else {
+        return None;
+    };
     let (id, term, current) = (is.id(), is.log().term_at(matched)?, is.term());
     let waits = is.is_leader() && is.commit() < matched && was.commit() == is.commit() && term < current;
     waits.then_some(format!(
@@ -164,7 +184,7 @@ fn of_message(was: &Raft, from: NodeId, message: &Message, after: &Server) -> St
             match conflicting {
                 Some(entry) if entry.id.index > is.log().base().index => {
                     let LogId { index, term } = entry.id;
- format!("entry {index} of term {term} conflicts with the log of the leader {from} (§5.3)")
+                    format!("entry {index} of term {term} conflicts with the log of the leader {from} (§5.3)")
                 }
                 _ if is.commit() > was.commit() && entries.is_empty() => {
                     format!("the leader {from} has committed index {} (§5.3)", is.commit())
@@ -252,11 +272,15 @@ fn of_tick(was: &Raft, tick: Tick, output: &StepOutput) -> String {
         Tick::Read(_) => format!("{id} leads, and accepts reads (§8)"),
         Tick::Clock => "time passes".to_string(),
         Tick::Sync => match output.sent.first().map(|(_, message)| &message.body) {
-        Some(Body::RequestVote { .. }) => format!("{id} requests votes once its own vote is on disk (§5.2)"),
-        Some(Body::VoteReply { .. }) => format!("{id} answers once its term and vote are on disk (§5.1)"),
-        Some(Body::AppendReply { .. }) => format!("{id} acknowledges entries once they are on disk (§5.3)"),
-        _ => "what is on disk survives a crash (§5.1)".to_string(),
-    }
+            Some(Body::RequestVote { .. }) => {
+                format!("{id} requests votes once its own vote is on disk (§5.2)")
+            }
+            Some(Body::VoteReply { .. }) => format!("{id} answers once its term and vote are on disk (§5.1)"),
+            Some(Body::AppendReply { .. }) => {
+                format!("{id} acknowledges entries once they are on disk (§5.3)")
+            }
+            _ => "what is on disk survives a crash (§5.1)".to_string(),
+        },
         Tick::Grant => format!("{id} had checked the candidate's log before"),
     }
 }
@@ -275,7 +299,9 @@ fn of_quorum(was: &Raft, is: &Raft) -> String {
     let heard = heard.reduce(|all, voter| all + " and " + &voter).unwrap_or("no other server".to_string());
     let (all, needs) = (voters.len(), voters.majority());
     let stays = if is.is_leader() { "stays leader" } else { "steps down" };
-    format!("{id} has heard from {heard}, and needs {needs} of {all} voters, itself included: it {stays} (D 6.2)")
+    format!(
+        "{id} has heard from {heard}, and needs {needs} of {all} voters, itself included: it {stays} (D 6.2)"
+    )
 }
 
 fn describe_tick(id: NodeId, tick: Tick) -> (Kind, String) {
@@ -310,9 +336,13 @@ fn fault_words(id: NodeId, fault: Fault) -> (String, &'static str) {
         Fault::Crash { .. } => (format!("{id} crashes and restarts"), ANY_TIME),
         Fault::Wipe => (format!("{id} crashes and restarts with an empty disk"), ANY_TIME),
         Fault::Tear => (format!("{id} crashes in the middle of a disk operation, and restarts"), ANY_TIME),
-        Fault::Corrupt => (format!("{id} crashes, its last entry on disk is damaged, and it restarts"), "disks can fail"),
+        Fault::Corrupt => {
+            (format!("{id} crashes, its last entry on disk is damaged, and it restarts"), "disks can fail")
+        }
         Fault::FailWrite => (format!("a write of {id} fails"), "disks can fail"),
         Fault::FailApply => (format!("the state machine of {id} fails"), "a state machine can fail"),
-        Fault::Pause => (format!("{id} is paused, and its clock stops"), "processes can be paused at any time"),
+        Fault::Pause => {
+            (format!("{id} is paused, and its clock stops"), "processes can be paused at any time")
+        }
     }
 }

@@ -46,17 +46,24 @@
 
 mod code;
 mod entry;
+mod experiment;
 mod index;
 mod unreachable;
 
 use std::sync::LazyLock;
 
 use raftlab_model::{Bounds, Property, Setup, Weakening};
+use raftlab_units::Failure;
+use raftlab_units::suggest::unknown;
+use raftlab_viewer::Verdict;
+use raftlab_viewer::stream::{Detail, Stream};
 
-use crate::trace::Header;
+use crate::story::Story;
+use crate::trace::Trace;
 pub use code::{Code, code};
+pub use experiment::{Experiment, first_violated};
 pub use index::index;
-pub use unreachable::{UNREACHABLE, Unreachable};
+pub use unreachable::UNREACHABLE;
 
 /// Name and text of each trace in `counterexamples/`, sorted by name.
 const TRACES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/traces.rs"));
@@ -85,7 +92,7 @@ pub struct Counterexample {
     /// Text of the trace. Some executions take minutes to find again.
     pub trace: &'static str,
     /// Header of the trace, with the links to reports of the bug.
-    pub(crate) header: Header<'static>,
+    pub(crate) header: &'static Trace,
     violated: &'static Property,
     /// Position of the topic, and position within the topic.
     order: (usize, u32),
@@ -97,29 +104,73 @@ pub struct Counterexample {
 ///
 /// Panics with file and line if a header is malformed. The tests therefore fail on such a build.
 pub fn all() -> impl Iterator<Item = &'static Counterexample> {
-    static ENTRIES: LazyLock<Result<Vec<Counterexample>, String>> = LazyLock::new(|| {
+    static ENTRIES: LazyLock<Vec<Counterexample>> = LazyLock::new(|| {
         let parse = |&(name, trace)| {
             Counterexample::parse(name, trace)
-                .map_err(|error| format!("counterexamples/{name}.trace: {error}"))
+                .unwrap_or_else(|error| panic!("counterexamples/{name}.trace: {error}"))
         };
-        let mut entries = TRACES.iter().map(parse).collect::<Result<Vec<_>, _>>()?;
+        let mut entries: Vec<_> = TRACES.iter().map(parse).collect();
         entries.sort_by_key(|entry| entry.order);
-        Ok(entries)
+        entries
     });
-    ENTRIES.as_ref().unwrap_or_else(|error| panic!("{error}")).iter()
+    ENTRIES.iter()
 }
 
 /// Returns the counterexample for the rule or known bug called `name`.
 pub fn named(name: &str) -> Option<&'static Counterexample> {
-    all()
-        .find(|counterexample| counterexample.name == name)
-        .or_else(|| all().find(|counterexample| counterexample.bug == name))
+    all().find(|entry| entry.name == name).or_else(|| all().find(|entry| entry.bug == name))
+}
+
+/// Returns the counterexample for a name that a user has typed.
+///
+/// # Errors
+///
+/// Fails with suggestions if there is none, or with the reason if the model cannot show this bug.
+pub fn find(name: &str) -> Result<&'static Counterexample, Failure> {
+    named(name).ok_or_else(|| {
+        let names: Vec<_> = all().flat_map(|entry| [entry.name, entry.bug]).collect();
+        Failure::usage(match UNREACHABLE.iter().find(|(bug, _)| *bug == name) {
+            Some((_, reason)) => format!("there is no counterexample for `{name}`. {reason}"),
+            None => unknown("rule", name, names),
+        })
+    })
+}
+
+impl Trace {
+    /// Returns the stream of `story`, which is the [replay](Trace::replay) of this trace, with what the header says.
+    pub fn stream(&self, story: &Story) -> Stream {
+        let mut stream = match named(self.name("rule")) {
+            Some(entry) => entry.stream(story),
+            None => story.stream(&self.title, self.property().ok()),
+        };
+        if let [experiment::EXHAUSTED, states, ..] = self.name("rule on").split(" · ").collect::<Vec<_>>()[..]
+            && let Some(last) = stream.summary.last_mut()
+        {
+            *last = format!("{last} With it, it holds in all {states}.");
+        }
+        let lines = self.facts.iter().map(|(key, value)| format!("{key:9} {value}")).collect();
+        stream.details.push(Detail { title: "About this trace".to_string(), lines });
+        stream
+    }
 }
 
 impl Counterexample {
-    /// Returns the description of the violation in the last step, with what happens next.
-    pub fn ending(&self, why: &str) -> String {
-        if self.next.is_empty() { why.to_string() } else { format!("{why}. {}", self.next) }
+    /// Returns the stream of an execution without this rule. It says whether the property is violated at the end, and
+    /// what happens next.
+    pub fn stream(&self, story: &Story) -> Stream {
+        let Counterexample { title, section, statement, property, next, .. } = self;
+        let mut stream = story.stream(title, Some(self.violated));
+        let mut result = format!("“{property}” still holds.");
+        let violation = stream.events.last_mut().and_then(|last| last.violation.as_mut());
+        if let (Some(violation), Some(badge)) = (violation, &mut stream.verdict) {
+            badge.name = Verdict::ViolatedAsExpected;
+            result = format!("Without it, “{property}” is violated after {} steps.", story.steps.len());
+            if !next.is_empty() {
+                violation.text = format!("{}. {next}", violation.text);
+            }
+        }
+        stream.summary = vec![title.to_string(), format!("Disabled rule ({section}): {statement}"), result];
+        stream
     }
 
     /// Returns the violated property.

@@ -1,17 +1,18 @@
 //! One search of one world, and its result.
 //!
-//! There are several engines: our own explorer, and those of stateright. They share the types in this file, so that a
-//! verdict means the same with each of them.
+//! There are several engines: our own explorer, and those of stateright. All of them fill the explorer's
+//! [`Report`], so that a verdict means the same with each of them.
 
 mod explorer;
 mod stateright;
 
 use std::path::PathBuf;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
 
-use raftlab_explorer::{Cluster, Distribution, Mode, Spilled};
-use raftlab_model::{Action, Bounds, Kind, NO_GROWTH, Property, RaftModel, Setup, World};
+use raftlab_explorer::{Cluster, Coverage, Limit, Mode, Progress, Report};
+use raftlab_model::{Action, Kind, NO_GROWTH, Property, RaftModel, Setup};
+use raftlab_units::Failure;
 use raftlab_units::format::grouped;
 use raftlab_viewer::Verdict;
 use tracing::{info, info_span};
@@ -32,15 +33,15 @@ pub enum Engine {
     StaterightSimulation,
 }
 
-/// Settings of a search.
-#[derive(Clone, Debug)]
+/// Settings of a search. The default is the explorer on one thread, with symmetry reduction, whole states and no limits.
+#[derive(Clone, Debug, Default)]
 pub struct Plan {
     /// Engine.
     pub engine: Engine,
-    /// Number of threads, at least 1. With more than one, a counterexample of stateright may not be the shortest.
+    /// Number of threads; 0 counts as 1. With more than one, a counterexample of stateright may not be the shortest.
     pub threads: usize,
-    /// True to search only one of several states that differ only in the names of the servers (symmetry reduction).
-    pub symmetry: bool,
+    /// True to search all states that differ only in the names of the servers, and not just one of them.
+    pub without_symmetry: bool,
     /// Method by which the explorer compares states.
     pub mode: Mode,
     /// Maximum number of steps from the initial state. States at this depth are tested but not expanded.
@@ -63,97 +64,17 @@ pub struct Plan {
     pub seed: u64,
 }
 
-/// The reason why a search stopped early.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Limit {
-    /// `--max-states`.
-    States,
-    /// `--max-depth`.
-    Depth,
-    /// `--timeout`.
-    Time,
-    /// `--max-memory`.
-    Memory,
-    /// Ctrl-C.
-    Interrupt,
-    /// Random walks never cover all states.
-    Sampling,
-}
-
-/// Progress of a running search.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Progress {
-    /// Number of distinct states. Symmetric states count once.
-    pub states: u64,
-    /// Number of generated states, including duplicates.
-    pub generated: u64,
-    /// Number of states that are not expanded yet.
-    pub frontier: u64,
-    /// Number of steps from the initial state to the deepest state so far.
-    pub depth: u32,
-    /// Time since the start of the search.
-    pub elapsed: Duration,
-    /// Size of the explorer's tables in bytes. `None` with another engine.
-    pub table_bytes: Option<u64>,
-}
-
 /// Result of a search.
-#[derive(Debug)]
-pub struct Outcome {
-    /// Engine.
-    pub engine: Engine,
-    /// Progress at the end.
-    pub progress: Progress,
-    /// Number of distinct states. Symmetric states count separately.
-    pub states_full: u64,
-    /// Number of permutations of servers that symmetry reduction uses. 1 means no reduction.
-    pub symmetry: usize,
-    /// True if states were compared exactly ([`Mode::Exact`]), and not by 64-bit fingerprints.
-    pub exact: bool,
-    /// Reason why the search stopped early, if it did.
-    pub limit: Option<Limit>,
+pub struct SearchResult {
+    /// World that was searched, and properties that were tested.
+    pub setup: Setup,
+    /// Counts, and the reason why the search stopped early. With stateright's engines, it has no levels and no
+    /// discoveries, and its memory is that of the whole process.
+    pub report: Report<RaftModel>,
     /// First violation, confirmed by a replay.
     pub violation: Option<Violation>,
-    /// Properties that were tested.
-    pub judged: Vec<&'static Property>,
     /// Situations that the search must reach, each with the depth at which it first did, or `None`.
-    pub witnesses: Vec<(&'static str, Option<u32>)>,
-    /// Results for all kinds of action that the bounds allow.
-    pub coverage: Vec<Coverage>,
-    /// Results for each depth. Only the explorer reports them.
-    pub levels: Vec<Level>,
-    /// Peak memory in bytes: of the explorer's tables, or of this process with another engine.
-    pub peak_bytes: u64,
-    /// Expected number of states missed because of hash collisions.
-    pub missed_states_expected: f64,
-    /// Amount of data moved to disk, if a directory was given.
-    pub spilled: Option<Spilled>,
-    /// Statistics on how the work was divided, if several processes shared the search.
-    pub distribution: Option<Distribution>,
-}
-
-/// Results for one kind of action.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Coverage {
-    /// Kind of action.
-    pub kind: Kind,
-    /// Number of times that such an action was possible.
-    pub enabled: u64,
-    /// Number of times that such an action changed the state.
-    pub taken: u64,
-    /// Depth of the first state that such an action led to. `None` if there is none. Only the explorer reports it.
-    pub first_depth: Option<u32>,
-}
-
-/// One level of a breadth-first search.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Level {
-    /// Number of steps from the initial state.
-    pub depth: u32,
-    /// Number of distinct states that were first reached at this depth.
-    pub states: u64,
-    /// Number of steps that led to this depth, including those to known states.
-    pub generated: u64,
+    pub witnesses: Vec<(&'static str, Option<usize>)>,
 }
 
 /// A violated property, and the execution that violates it.
@@ -169,20 +90,6 @@ pub struct Violation {
     pub shortest: bool,
 }
 
-/// A search that failed. This is a bug in the model or in the engine.
-#[derive(Debug, thiserror::Error)]
-pub enum SearchError {
-    /// The engine or the model panicked, outside the Raft core.
-    #[error("the search failed: {0}")]
-    Engine(String),
-    /// The explorer returned an error.
-    #[error("the search failed: {0}")]
-    Explorer(#[from] raftlab_explorer::Error),
-    /// The engine reported a violation that a replay does not confirm.
-    #[error("the engine reported a violation of `{0}`, but a replay does not confirm it")]
-    Unconfirmed(&'static str),
-}
-
 /// Flag that Ctrl-C sets. While it is true, every search stops.
 pub static INTERRUPTED: AtomicBool = AtomicBool::new(false);
 
@@ -190,149 +97,90 @@ pub static INTERRUPTED: AtomicBool = AtomicBool::new(false);
 ///
 /// # Errors
 ///
-/// Fails if the engine fails, or if a replay does not confirm its counterexample.
-pub fn search(
-    name: &str,
-    setup: Setup,
-    plan: &Plan,
-    watch: &(dyn Fn(&Progress) + Sync),
-) -> Result<Outcome, SearchError> {
+/// Fails if a checkpoint, the disk or another process fails. The failure is internal if the engine or the model has a
+/// bug, for example if a replay does not confirm a counterexample.
+pub fn search(name: &str, setup: Setup, plan: &Plan, watch: Watch) -> Result<SearchResult, Failure> {
     let _check = info_span!("check", name, bounds = %setup.bounds, without = ?setup.weakening).entered();
-    match plan.engine {
-        Engine::Explorer => explorer::search(setup, plan, watch),
-        Engine::StaterightBfs | Engine::StaterightDfs | Engine::StaterightSimulation => {
-            stateright::search(setup, plan, watch)
-        }
-    }
-}
-
-/// Logs all levels that the search has reached since `level`, and returns the deepest one.
-fn log_levels(level: u32, progress: &Progress) -> u32 {
-    for depth in level + 1..=progress.depth {
+    let logged = AtomicU32::new(0);
+    let watch = |progress: &Progress| {
+        watch(progress);
         let Progress { states, generated, frontier, .. } = progress;
-        info_span!("level", depth).in_scope(|| info!(states, generated, frontier, "entered"));
-    }
-    level.max(progress.depth)
-}
-
-/// Replays `actions` and returns the violation at their end.
-fn violation(
-    model: &RaftModel,
-    property: &'static Property,
-    actions: Vec<Action>,
-    shortest: bool,
-) -> Result<Violation, SearchError> {
-    let story = Story::of(model, actions).ok_or(SearchError::Unconfirmed(property.name))?;
-    let why = judge(property, story.last()).ok_or(SearchError::Unconfirmed(property.name))?;
-    Ok(Violation { property, story, why, shortest })
-}
-
-/// Returns how `world` violates the property, or `None` if it does not.
-pub fn judge(property: &Property, world: &World) -> Option<String> {
-    property.holds(&world.servers()).err()
-}
-
-/// Returns the results for all kinds of action that the bounds allow.
-fn coverage(bounds: &Bounds, seen: impl Fn(Kind) -> Coverage) -> Vec<Coverage> {
-    Kind::ALL.into_iter().filter(|kind| kind.is_allowed_by(bounds)).map(seen).collect()
-}
-
-impl Default for Plan {
-    /// Returns a plan for the explorer: one thread, symmetry reduction, whole states, no limits.
-    fn default() -> Plan {
-        Plan {
-            engine: Engine::default(),
-            threads: 1,
-            symmetry: true,
-            mode: Mode::Exact,
-            max_depth: None,
-            max_states: None,
-            timeout: None,
-            max_memory: None,
-            checkpoint: None,
-            resume: None,
-            spill: None,
-            cluster: None,
-            seed: 0,
+        for depth in logged.fetch_max(progress.depth, Ordering::Relaxed) + 1..=progress.depth {
+            info_span!("level", depth).in_scope(|| info!(states, generated, frontier, "entered"));
         }
+    };
+    match plan.engine {
+        Engine::Explorer => explorer::search(setup, plan, &watch),
+        _ => stateright::search(setup, plan, &watch),
     }
 }
 
-impl Outcome {
+/// A function that receives the progress of a search.
+pub type Watch<'a> = &'a (dyn Fn(&Progress) + Sync);
+
+/// Returns the failure for a bug in the model or in the engine.
+fn failed(why: impl std::fmt::Display) -> Failure {
+    Failure::internal(format!("the search failed: {why}"))
+}
+
+impl Violation {
+    /// Replays the counterexample of an engine.
+    fn confirm(
+        model: &RaftModel,
+        property: &'static Property,
+        actions: Vec<Action>,
+        shortest: bool,
+    ) -> Result<Violation, Failure> {
+        let confirmed = Story::of(model, actions).and_then(|story| Some((story.violation(property)?, story)));
+        let (why, story) =
+            confirmed.ok_or_else(|| failed(format!("a replay does not violate `{}`", property.name)))?;
+        Ok(Violation { property, story, why, shortest })
+    }
+}
+
+impl SearchResult {
     /// Returns the verdict.
     pub fn verdict(&self) -> Verdict {
         if let Some(violation) = &self.violation {
             if violation.property.name == NO_GROWTH { Verdict::Incomplete } else { Verdict::Violated }
-        } else if self.limit.is_some() {
+        } else if !self.is_complete() {
             Verdict::Incomplete
-        } else if self.missing_witnesses().next().is_some() || self.never_taken().next().is_some() {
+        } else if self.witnesses.iter().any(|(_, depth)| depth.is_none())
+            || self.actions().any(|kind| kind.taken == 0)
+        {
             Verdict::Vacuous
         } else {
             Verdict::Verified
         }
     }
 
-    /// Formats the number of states as `391 states (2,311 without symmetry)`.
-    pub fn counted(&self) -> String {
-        let (states, full) = (self.progress.states, self.states_full);
-        let full =
-            if full == states { String::new() } else { format!(" ({} without symmetry)", grouped(full)) };
-        format!("{} states{full}", grouped(states))
+    /// Returns whether all states were visited, without a violation.
+    pub fn is_complete(&self) -> bool {
+        self.report.is_complete() && self.violation.is_none()
     }
 
-    /// Returns the names of the situations that the search had to reach, but did not.
-    pub fn missing_witnesses(&self) -> impl Iterator<Item = &'static str> {
-        self.witnesses.iter().filter(|(_, depth)| depth.is_none()).map(|(name, _)| *name)
+    /// Returns the counts for all kinds of action that the bounds allow.
+    pub fn actions(&self) -> impl Iterator<Item = &Coverage> {
+        let allowed = Kind::ALL.into_iter().filter(|kind| kind.is_allowed_by(&self.setup.bounds));
+        allowed.map(|kind| &self.report.coverage[kind as usize])
     }
 
-    /// Returns the kinds of action that the bounds allow but that never led to another state.
-    pub fn never_taken(&self) -> impl Iterator<Item = &Coverage> {
-        self.coverage.iter().filter(|kind| kind.taken == 0)
-    }
-}
-
-impl Limit {
-    /// Returns the name in JSON.
-    pub fn name(self) -> &'static str {
-        match self {
-            Limit::States => "states",
-            Limit::Depth => "depth",
-            Limit::Time => "time",
-            Limit::Memory => "memory",
-            Limit::Interrupt => "interrupt",
-            Limit::Sampling => "sampling",
-        }
-    }
-
-    /// Explains the limit in a few words.
-    pub fn description(self) -> &'static str {
-        match self {
-            Limit::States => "stopped at --max-states",
-            Limit::Depth => "stopped at --max-depth",
-            Limit::Time => "stopped at --timeout",
-            Limit::Memory => "stopped at the memory limit (see --max-memory)",
-            Limit::Interrupt => "stopped by Ctrl-C",
-            Limit::Sampling => "random walks do not cover all states",
+    /// Describes how the search ended.
+    pub fn ending(&self) -> &'static str {
+        match self.violation.as_ref().map(|_| Limit::Violation).or(self.report.limit) {
+            None => "complete",
+            Some(Limit::Violation) => "stopped at the first violation",
+            Some(Limit::States) => "stopped at --max-states",
+            Some(Limit::Depth) => "stopped at --max-depth",
+            Some(Limit::Time) => "stopped at --timeout",
+            Some(Limit::Memory) => "stopped at the memory limit (see --max-memory)",
+            Some(Limit::Interrupt) => "stopped by Ctrl-C",
         }
     }
 }
 
-impl Engine {
-    /// Returns the name on the command line and in tables.
-    pub fn name(self) -> &'static str {
-        match self {
-            Engine::Explorer => "explorer",
-            Engine::StaterightBfs => "stateright-bfs",
-            Engine::StaterightDfs => "stateright-dfs",
-            Engine::StaterightSimulation => "stateright-simulation",
-        }
-    }
-}
-
-impl Progress {
-    /// Returns the number of distinct states per second, on average since the start.
-    pub fn rate(&self) -> u64 {
-        let millis = u64::try_from(self.elapsed.as_millis()).unwrap_or(u64::MAX).max(1);
-        self.states.saturating_mul(1000) / millis
-    }
+/// Formats a number of states as `391 states (2,311 without symmetry)`.
+pub fn counted(states: u64, full: u64) -> String {
+    let full = if full == states { String::new() } else { format!(" ({} without symmetry)", grouped(full)) };
+    format!("{} states{full}", grouped(states))
 }

@@ -29,9 +29,10 @@ impl Story {
         let (mut ids, mut count) = (BTreeMap::new(), 0);
         for (at, step) in self.steps.iter().enumerate() {
             let mut event = self.event(at);
+            let id = |src, dst, message| ids.get(&(node(src), node(dst), message)).copied();
             match &step.action {
-                Action::Deliver { src, dst, msg } => event.delivered = ids.get(&(node(*src), node(*dst), msg)).copied(),
-                Action::Drop(lost) => event.dropped = ids.get(&(node(lost.src), node(lost.dst), &lost.msg)).copied(),
+                Action::Deliver { src, dst, msg } => event.delivered = id(*src, *dst, msg),
+                Action::Drop(lost) => event.dropped = id(lost.src, lost.dst, &lost.msg),
                 _ => {}
             }
             if let Some((from, _)) = step.at {

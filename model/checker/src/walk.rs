@@ -6,7 +6,6 @@ use raftlab_model::{Action, Kind, Property, RaftModel, Reconfiguration, Tick, Wo
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 use stateright::Model;
-use stateright::actor::ActorModelAction;
 
 use crate::search::Violation;
 use crate::shrink;
@@ -63,7 +62,7 @@ impl Rng {
 /// states that no single set of weights reaches.
 struct Weights {
     kinds: [usize; Kind::ALL.len()],
-    /// Weights of the membership changes, by [`change_index`]. In some walks, a cluster grows as far as it can before
+    /// Weights of the kinds of membership change. In some walks, a cluster grows as far as it can before
     /// it shrinks.
     changes: [usize; 5],
 }
@@ -94,20 +93,14 @@ impl Weights {
     }
 
     fn within_kind(&self, action: &Action) -> usize {
-        match action {
-            ActorModelAction::Timeout(_, Tick::Change(change)) => self.changes[change_index(change)],
-            _ => 1,
-        }
-    }
-}
-
-fn change_index(change: &Reconfiguration) -> usize {
-    match change {
-        Reconfiguration::AddLearner(_) => 0,
-        Reconfiguration::Promote(_) => 1,
-        Reconfiguration::Demote(_) => 2,
-        Reconfiguration::Remove(_) => 3,
-        Reconfiguration::KeepOnly(_) => 4,
+        let Action::Timeout(_, Tick::Change(change)) = action else { return 1 };
+        self.changes[match change {
+            Reconfiguration::AddLearner(_) => 0,
+            Reconfiguration::Promote(_) => 1,
+            Reconfiguration::Demote(_) => 2,
+            Reconfiguration::Remove(_) => 3,
+            Reconfiguration::KeepOnly(_) => 4,
+        }]
     }
 }
 
@@ -145,6 +138,16 @@ fn violated(model: &RaftModel, world: &World) -> Option<&'static Property> {
     model.setup().judged().find(|property| property.holds(&servers).is_err())
 }
 
+/// Continues an execution with up to `steps` random steps. Returns false if it ends earlier, because no step is possible.
+pub fn extend(model: &RaftModel, story: &mut Story, seed: u64, steps: usize) -> bool {
+    let mut rng = Rng::new(seed, 0);
+    (0..steps).all(|_| {
+        let possible = model.successors(story.last());
+        let chosen = possible.get(rng.below(possible.len()));
+        chosen.is_some_and(|(action, _)| story.push(model, action.clone()).is_some())
+    })
+}
+
 /// Removes all steps that are not needed to violate `property`. Returns `None` if `actions` do not violate it.
 ///
 /// There may be a shorter execution, but every step of this one is necessary.
@@ -153,7 +156,7 @@ pub fn shrink(model: &RaftModel, actions: &[Action], property: &'static Property
     replay(model, &labels, property)?;
     let needed = shrink::shrink(labels, |fewer| replay(model, fewer, property).is_some());
     let story = replay(model, &needed, property)?;
-    let why = property.holds(&story.last().servers()).err()?;
+    let why = story.violation(property)?;
     Some(Violation { property, story, why, shortest: false })
 }
 
@@ -169,7 +172,7 @@ fn replay(model: &RaftModel, labels: &[String], property: &Property) -> Option<S
             continue;
         }
         story.push(model, action);
-        if property.holds(&story.last().servers()).is_err() {
+        if story.violation(property).is_some() {
             return Some(story);
         }
     }

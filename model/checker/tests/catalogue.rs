@@ -1,5 +1,7 @@
 //! The catalogue: its bounds are valid, its witnesses exist, and it covers all kinds of worlds.
 
+use std::collections::BTreeSet;
+
 use raftlab_checker::catalogue::{CHECKS, Check, Tier};
 use raftlab_model::{Disk, NetworkKind, WITNESSES};
 
@@ -9,7 +11,7 @@ fn bounds_are_valid_and_in_standard_form() {
         for scope in check.worlds() {
             assert_eq!(scope.bounds().to_string(), scope.bounds, "{}", check.name);
             assert!(scope.bounds().trivial().is_none(), "{}: {}", check.name, scope.bounds);
-            assert_eq!(scope.witnesses().len(), scope.witnesses.len());
+            assert_eq!(scope.setup().liveness.len(), scope.liveness.len());
             assert!(!scope.witnesses.is_empty(), "{}: {} has no witness", check.name, scope.bounds);
         }
     }
@@ -29,10 +31,9 @@ fn every_check_has_both_tiers_and_all_kinds_of_worlds_are_covered() {
 }
 
 #[test]
-fn every_witness_is_used_by_a_check() {
-    let scopes = || CHECKS.iter().flat_map(Check::worlds);
-    let is_used = |name| scopes().any(|scope| scope.witnesses.contains(&name));
-    for witness in WITNESSES {
-        assert!(is_used(witness.name), "{}", witness.name);
-    }
+fn the_checks_use_exactly_the_listed_witnesses() {
+    let used = CHECKS.iter().flat_map(Check::worlds).flat_map(|scope| scope.witnesses);
+    let used: BTreeSet<_> = used.map(|witness| witness.name).collect();
+    assert_eq!(used, WITNESSES.iter().map(|witness| witness.name).collect());
+    assert_eq!(used.len(), WITNESSES.len(), "names are unique");
 }

@@ -2,7 +2,7 @@
 //! actions.
 
 use raftlab_checker::catalogue::{CHECKS, Scope};
-use raftlab_checker::search::{Engine, Outcome, Plan, search};
+use raftlab_checker::search::{Engine, Plan, SearchResult, search};
 use raftlab_explorer::Mode;
 use raftlab_model::Setup;
 
@@ -11,24 +11,24 @@ use crate::share::{Share, long_test};
 /// Maximum number of states. Larger worlds are skipped.
 const STATES_MAX: u64 = 100_000;
 
-fn searched(scope: &Scope, plan: &Plan) -> Outcome {
-    let setup = Setup { witnesses: scope.witnesses(), ..Setup::new(scope.bounds()) };
+fn searched(scope: &Scope, plan: &Plan) -> SearchResult {
+    let setup = Setup { liveness: Vec::new(), ..scope.setup() };
     search(scope.bounds, setup, plan, &|_| ()).unwrap_or_else(|error| panic!("{}: {error}", scope.bounds))
 }
 
 /// Returns the small worlds with stateright's results. The explorer, which is faster, finds out which worlds are small.
-fn worlds(share: Share) -> Vec<(&'static Scope, Outcome)> {
-    let quick = Plan { max_states: Some(STATES_MAX), symmetry: false, ..Plan::default() };
+fn worlds(share: Share) -> Vec<(&'static Scope, SearchResult)> {
+    let quick = Plan { max_states: Some(STATES_MAX), without_symmetry: true, ..Plan::default() };
     let plan = Plan { engine: Engine::StaterightBfs, ..Plan::default() };
     let scopes = CHECKS.iter().flat_map(|check| check.quick);
-    let small: Vec<_> = scopes.filter(|scope| searched(scope, &quick).limit.is_none()).collect();
+    let small: Vec<_> = scopes.filter(|scope| searched(scope, &quick).report.limit.is_none()).collect();
     assert!(small.len() >= 8, "only {} worlds are small", small.len());
     share.of(small).map(|scope| (scope, searched(scope, &plan))).collect()
 }
 
 /// Returns the results that do not depend on symmetry reduction.
-fn found(outcome: &Outcome) -> impl PartialEq + std::fmt::Debug {
-    (outcome.verdict(), outcome.states_full, outcome.progress.depth, outcome.witnesses.clone())
+fn found(outcome: &SearchResult) -> impl PartialEq + std::fmt::Debug {
+    (outcome.verdict(), outcome.report.full_states, outcome.report.depth, outcome.witnesses.clone())
 }
 
 fn explorer_and_stateright_agree(share: Share) {
@@ -36,18 +36,22 @@ fn explorer_and_stateright_agree(share: Share) {
         let bounds = scope.bounds;
         for threads in [1, 2] {
             let plan = Plan { threads, ..Plan::default() };
-            let full = searched(scope, &Plan { symmetry: false, ..plan.clone() });
+            let full = searched(scope, &Plan { without_symmetry: true, ..plan.clone() });
             assert_eq!(found(&full), found(expected), "{bounds}");
-            assert_eq!(full.progress.generated, expected.progress.generated, "{bounds}");
-            let taken = |outcome: &Outcome| -> Vec<_> {
-                outcome.coverage.iter().map(|action| (action.kind, action.enabled, action.taken)).collect()
+            assert_eq!(full.report.progress.generated, expected.report.progress.generated, "{bounds}");
+            let taken = |outcome: &SearchResult| -> Vec<_> {
+                outcome.actions().map(|action| (action.kind, action.enabled, action.taken)).collect()
             };
             assert_eq!(taken(&full), taken(expected), "{bounds}");
             let reduced = searched(scope, &plan);
             assert_eq!(found(&reduced), found(expected), "{bounds}");
             // A voter and a server that has yet to join are not interchangeable.
             let is_symmetric = !bounds.starts_with("2 servers · 1 initial voters");
-            assert_eq!(reduced.progress.states < expected.progress.states, is_symmetric, "{bounds}");
+            assert_eq!(
+                reduced.report.progress.states < expected.report.progress.states,
+                is_symmetric,
+                "{bounds}"
+            );
             let prints = searched(scope, &Plan { mode: Mode::Fingerprints { seed: 1 }, ..plan });
             assert_eq!(found(&prints), found(expected), "{bounds}");
         }

@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::PathBuf;
 
-use raftlab_checker::gallery::{self, Counterexample, UNREACHABLE};
-use raftlab_checker::trace::{Trace, first_violated};
+use raftlab_checker::gallery::{self, Counterexample, UNREACHABLE, first_violated};
+use raftlab_checker::trace::Trace;
 use raftlab_core::Rule;
 use raftlab_model::{HostBug, Property, Weakening};
 
@@ -42,7 +42,7 @@ fn a_fact_with_a_non_ascii_key_is_rejected() {
     let text = fs::read_to_string(directory().join("persist-vote.trace")).expect("a trace can be read");
     let odd = text.replacen("\nfound     ", "\nfoün\u{fffd}  ", 1);
     assert_ne!(odd, text);
-    let error = odd.parse::<Trace>().unwrap_err();
+    let error = Trace::parse(&odd).unwrap_err();
     assert!(error.reason.contains("is not a fact"), "{error}");
 }
 
@@ -130,7 +130,7 @@ fn the_index_matches_the_traces() {
 fn names_are_unique() {
     let mut names: Vec<_> =
         gallery::all().flat_map(|counterexample| [counterexample.name, counterexample.bug]).collect();
-    names.extend(UNREACHABLE.iter().map(|row| row.bug));
+    names.extend(UNREACHABLE.iter().map(|(bug, _)| *bug));
     let count = names.len();
     names.sort_unstable();
     names.dedup();
@@ -150,7 +150,7 @@ fn every_rule_of_the_core_has_an_entry_or_a_reason() {
     for rule in Rule::ALL {
         let has_entry =
             gallery::all().any(|counterexample| counterexample.weakening == Weakening::Rule(*rule));
-        let has_reason = UNREACHABLE.iter().any(|row| row.reason.contains(rule.name()));
+        let has_reason = UNREACHABLE.iter().any(|(_, reason)| reason.contains(rule.name()));
         assert!(has_entry != has_reason, "{rule}");
     }
 }

@@ -14,7 +14,7 @@ fn violated_property(skew: u32, promise: u32, drift: u32) -> Option<&'static str
     let setup = Setup::new(bounds.parse::<Bounds>().expect("bounds"));
     let outcome = search(&bounds, setup, &Plan::default(), &|_| ()).expect("a search");
     let violation = outcome.violation.as_ref();
-    assert!(violation.is_some() || outcome.limit.is_none(), "{bounds}: the search is incomplete");
+    assert!(violation.is_some() || outcome.is_complete(), "{bounds}: the search is incomplete");
     violation.map(|violation| violation.property.name)
 }
 

@@ -5,10 +5,11 @@ mod pictures;
 mod stories;
 
 use raftlab_checker::gallery;
-use raftlab_checker::render::{Format, Options, mermaid, render, text};
 use raftlab_checker::story::Story;
 use raftlab_core::NodeId;
 use raftlab_model::Event;
+use raftlab_viewer::draw::{self, Selection};
+use raftlab_viewer::stream::{Stream, Violation};
 use serde_json::Value;
 
 use stories::{execute, long, short};
@@ -33,8 +34,40 @@ fn sending(story: &Story, at: usize, from: NodeId, to: NodeId, message: &raftlab
     story.steps[..at].iter().rposition(sent).expect("a delivered message was sent before")
 }
 
-fn nasty() -> Options {
-    Options { title: NASTY.into(), why: NASTY.into(), ..Options::default() }
+/// Name and function of each format.
+type Format = (&'static str, fn(&Stream) -> String);
+
+const FORMATS: [Format; 5] = [
+    ("text", |stream| draw::text(stream, 500)),
+    ("svg", draw::svg),
+    ("html", raftlab_viewer::page),
+    ("mermaid", draw::mermaid),
+    ("json", |stream| serde_json::to_string(stream).expect("a stream is JSON")),
+];
+
+/// Returns the stream of an execution, without a title and a violation.
+fn plain(story: &Story) -> Stream {
+    story.stream("", None)
+}
+
+/// Returns the stream of an execution, with a title and a violation that are [`NASTY`].
+fn nasty(story: &Story) -> Stream {
+    let mut stream = story.stream(NASTY, None);
+    stream.events.last_mut().expect("there are steps").violation =
+        Some(Violation::new("", NASTY.into(), &[]));
+    stream
+}
+
+/// Returns the stream of a random walk that violates a property without this rule, and the violation.
+fn violated(rule: &str) -> (Stream, String) {
+    let (story, why) = stories::broken(rule, 1);
+    (story.stream("", gallery::named(rule).map(gallery::Counterexample::property)), why)
+}
+
+fn selected(mut stream: Stream, to: Option<usize>, hide: &[&str], only: &[&str]) -> Stream {
+    let names = |names: &[&str]| names.iter().map(ToString::to_string).collect();
+    draw::select(&mut stream, &Selection { to, hide: names(hide), only: names(only) });
+    stream
 }
 
 fn json(text: &str) -> Value {
@@ -42,18 +75,9 @@ fn json(text: &str) -> Value {
 }
 
 #[test]
-fn formats_have_names() {
-    for format in Format::ALL {
-        assert_eq!(format.name().parse(), Ok(format));
-    }
-    let error = "mermade".parse::<Format>().unwrap_err();
-    assert_eq!(error.to_string(), "`mermade` is not a format; did you mean `mermaid`?");
-}
-
-#[test]
 fn two_runs_give_the_same_bytes() {
-    for format in Format::ALL {
-        assert_eq!(render(&long(), &nasty(), format), render(&long(), &nasty(), format), "{format}");
+    for (format, render) in FORMATS {
+        assert_eq!(render(&nasty(&long())), render(&nasty(&long())), "{format}");
     }
 }
 
@@ -61,16 +85,15 @@ fn two_runs_give_the_same_bytes() {
 fn executions_without_steps_or_lanes_can_be_drawn() {
     let mut empty = short();
     empty.steps.clear();
-    let all_hidden = Options { hide: [1, 2, 3].map(NodeId).into(), ..nasty() };
-    for format in Format::ALL {
-        assert!(!render(&empty, &Options::default(), format).is_empty(), "{format}");
-        assert!(!render(&short(), &all_hidden, format).is_empty(), "{format}");
+    let all_hidden = selected(nasty(&short()), None, &["n1", "n2", "n3"], &[]);
+    for (format, render) in FORMATS {
+        assert!(!render(&plain(&empty)).is_empty() && !render(&all_hidden).is_empty(), "{format}");
     }
 }
 
 #[test]
 fn wide_text_has_one_column_per_server() {
-    let drawn = text::draw(&short(), &Options { width: 150, why: "it broke".into(), ..Options::default() });
+    let drawn = draw::text(&Stream { title: String::new(), ..nasty(&short()) }, 150);
     let lines: Vec<_> = drawn.lines().collect();
     assert!(lines[0].starts_with(" step  event") && lines[0].ends_with("n3"), "{drawn}");
     assert!(lines[1].starts_with("   0   start") && lines[1].matches("F 0").count() == 3, "{drawn}");
@@ -81,18 +104,18 @@ fn wide_text_has_one_column_per_server() {
     assert_eq!(lines[5].trim(), "because n2 saw term 1, newer than its own 0 (§5.1)");
     assert!(drawn.contains("L 1 [1@1 2@1=a1] commit=1"), "{drawn}");
     assert!(drawn.contains("✗ disk: term 1 vote=n1 [1@1]"), "{drawn}");
-    assert!(drawn.ends_with("\n     ✗  it broke\n"), "{drawn}");
+    assert!(drawn.ends_with(&format!("\n     ✗  {NASTY}\n")), "{drawn}");
 }
 
 #[test]
 fn narrow_text_lists_the_changed_servers() {
-    let drawn = text::draw(&short(), &Options { width: 80, ..Options::default() });
+    let drawn = draw::text(&plain(&short()), 80);
     assert!(
         drawn.contains("   1   timeout n1\n         n1  C 1 vote=n1\n         because n1 has not"),
         "{drawn}"
     );
     for width in [60, 80, 100, 120, 200] {
-        let drawn = text::draw(&long(), &Options { width, ..nasty() });
+        let drawn = draw::text(&nasty(&long()), width);
         let longest = drawn.lines().map(|line| line.chars().count()).max();
         assert!(longest <= Some(width), "{width} < {longest:?}\n{drawn}");
     }
@@ -101,7 +124,7 @@ fn narrow_text_lists_the_changed_servers() {
 #[test]
 fn mermaid_has_an_arrow_for_each_delivery() {
     let story = long();
-    let drawn = mermaid::draw(&story, &nasty());
+    let drawn = draw::mermaid(&nasty(&story));
     let mut lines = drawn.lines();
     assert_eq!(lines.next(), Some("---"));
     let title = lines.next().and_then(|line| line.strip_prefix("title: ")).expect("the title comes first");
@@ -115,7 +138,7 @@ fn mermaid_has_an_arrow_for_each_delivery() {
     assert_eq!(arrows.len(), expected.len());
     assert!(arrows.iter().zip(&expected).all(|(arrow, start)| arrow.starts_with(start)), "{drawn}");
     let last = body.last().expect("there are lines");
-    assert!(last.starts_with("  Note over n1,n3: ✗ a #lt;b#gt;") && last.ends_with("#59; #35;e"), "{last}");
+    assert!(last.starts_with("  Note over n1,n3: ✗ a #60;b#62;") && last.ends_with("#59; #35;e"), "{last}");
     assert!(body.iter().any(|line| line.contains("Note over n1: 9 · ✗ crash n1")), "{drawn}");
 }
 
@@ -125,34 +148,26 @@ fn mermaid_shows_lost_messages() {
         "3 servers · terms <= 1 · ordered network",
         &["timeout n1", "lose n1@1 → n2 RequestVote last=0@0", "deliver n1@1 → n3 RequestVote…"],
     );
-    let drawn = mermaid::draw(&story, &Options::default());
+    let drawn = draw::mermaid(&plain(&story));
     assert!(drawn.contains("  n1-xn2: 2 · lost @1 RequestVote last=0@0\n"), "{drawn}");
 }
 
 #[test]
-fn json_is_the_stream_of_the_viewer() {
-    let story = long();
-    let stream = raftlab_checker::render::events::stream(&story, &nasty());
-    assert_eq!(stream.events.len(), story.steps.len());
-    let expected = serde_json::to_value(stream).expect("a stream is JSON");
-    assert_eq!(json(&render(&story, &nasty(), Format::Json)), expected);
-}
-
-#[test]
 fn a_violation_is_described_in_every_format() {
-    let (story, why) = stories::broken("persist-vote", 1);
-    let options = Options { why: why.clone(), ..Options::default() };
-    for format in Format::ALL {
-        assert!(render(&story, &options, format).contains(&why), "{format}");
+    let (stream, why) = violated("persist-vote");
+    let last =
+        stream.events.last().and_then(|last| last.server.clone()).expect("a server takes the last step");
+    let hidden = selected(stream.clone(), None, &[&last], &[]);
+    for (format, render) in FORMATS {
+        assert!(render(&stream).contains(&why) && render(&hidden).contains(&why), "{format}");
     }
 }
 
 #[test]
 fn a_single_server_has_a_lane() {
-    let (story, why) = stories::broken("single-voter-syncs-first", 1);
-    let options = Options { why, ..Options::default() };
-    for format in Format::ALL {
-        assert!(render(&story, &options, format).contains("n1"), "{format}");
+    let (stream, _) = violated("single-voter-syncs-first");
+    for (format, render) in FORMATS {
+        assert!(render(&stream).contains("n1"), "{format}");
     }
 }
 
@@ -160,27 +175,25 @@ fn a_single_server_has_a_lane() {
 fn a_step_that_violates_a_property_is_marked() {
     let counterexample =
         gallery::all().find(|counterexample| counterexample.property == "matchIndex monotone");
-    let (story, why) = stories::broken(counterexample.expect("the gallery has one").name, 1);
-    let violates = "violates `matchIndex monotone`";
+    let (stream, _) = violated(counterexample.expect("the gallery has one").name);
     // An event has it twice: as a reason, and in the step's lines from the trace.
-    for (format, times) in [(Format::Text, 1), (Format::Svg, 1), (Format::Json, 2)] {
-        let drawn = render(&story, &Options { why: why.clone(), width: 500, ..Options::default() }, format);
-        assert_eq!(drawn.matches(violates).count(), times, "{format}\n{drawn}");
+    for ((format, render), times) in FORMATS.into_iter().zip([1, 1, 2, 0, 2]) {
+        let drawn = render(&stream);
+        assert_eq!(drawn.matches("violates `matchIndex monotone`").count(), times, "{format}\n{drawn}");
     }
 }
 
 #[test]
-fn options_hide_the_same_in_every_format() {
-    let options = Options { hide: vec![NodeId(3)], to: Some(9), ..nasty() };
-    for format in Format::ALL {
-        let drawn = render(&long(), &options, format);
+fn a_selection_hides_the_same_in_every_format() {
+    let part = selected(nasty(&long()), Some(9), &["n3"], &[]);
+    for (format, render) in FORMATS {
+        let drawn = render(&part);
         // Steps of other servers can still mention n3, but its own steps and its lane are hidden.
         assert!(!drawn.contains("timeout n3"), "{format} shows a hidden lane");
         assert!(!drawn.contains("leader @2"), "{format} shows steps after the last one");
     }
-    let only = Options { only: vec!["RequestVote".into()], ..Options::default() };
-    let drawn = render(&long(), &only, Format::Mermaid);
+    let only = selected(plain(&long()), None, &[], &["RequestVote"]);
+    let drawn = draw::mermaid(&only);
     assert_eq!(drawn.matches("->>").count(), drawn.matches("RequestVote last").count());
-    let steps = json(&render(&long(), &only, Format::Json))["events"].as_array().map(Vec::len);
-    assert_eq!(steps, Some(21), "other deliveries stay if they changed a server");
+    assert_eq!(only.events.len(), 21, "other deliveries stay if they changed a server");
 }

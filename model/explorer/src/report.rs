@@ -8,7 +8,6 @@ use crate::system::{Discovery, Reads, System};
 
 /// Reason why an exploration ended before it had visited every state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Limit {
     /// Reached [`Explorer::max_states`](crate::Explorer::max_states), or ran out of 32-bit state numbers.
     States,
@@ -27,7 +26,6 @@ pub enum Limit {
 
 /// Progress of an exploration.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Progress {
     /// Number of distinct states found so far. Under symmetry, states that differ only in the names of actors count as
     /// one.
@@ -67,7 +65,6 @@ pub struct Level {
 
 /// Counts for one kind of action.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Coverage {
     /// Name of the kind, from [`System::kinds`].
     pub kind: &'static str,
@@ -149,7 +146,6 @@ impl SharedLevel {
 }
 
 /// Result of an exploration.
-#[non_exhaustive]
 pub struct Report<S: System> {
     /// Final counts.
     pub progress: Progress,

@@ -65,7 +65,7 @@ mod snapshot;
 mod state_machine;
 mod symmetry;
 mod weakening;
-mod witness;
+pub mod witness;
 mod world;
 
 pub use adapter::{ServerActor, StepOutput, actor_id, node};
@@ -85,4 +85,4 @@ pub use state_machine::{StateMachine, value};
 pub use symmetry::{Renaming, is_sound_for as symmetry_is_sound_for};
 pub use weakening::Weakening;
 pub use witness::{Seen, WITNESSES, Witness};
-pub use world::{Pictures, RaftModel, Setup, World, at, label};
+pub use world::{RaftModel, Setup, World, at, label};

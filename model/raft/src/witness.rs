@@ -3,6 +3,8 @@
 //! Each check lists its witnesses. If the bounds are so small that, say, no entry is ever truncated, then "no
 //! violation" shows nothing about truncation. The check is then reported as vacuous.
 
+#![expect(missing_docs, reason = "each witness has a sentence as its name")]
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -32,273 +34,206 @@ pub enum Seen {
     All(fn(&[&Server]) -> bool),
 }
 
-/// All witnesses: situations that a search must reach to be meaningful. Each check selects its own.
-pub const WITNESSES: &[Witness] = &[
-    Witness { name: "a leader was elected", seen: Seen::One(|server| server.raft.is_leader()) },
-    Witness { name: "two servers campaigned in the same term", seen: Seen::All(split) },
-    Witness {
-        name: "two servers led, in different terms",
-        seen: Seen::All(|servers| {
-            servers.iter().filter(|server| !server.ghosts.led_terms.is_empty()).count() > 1
-        }),
-    },
-    Witness {
-        name: "two leaders at once, of different terms",
-        seen: Seen::All(|servers| servers.iter().filter(|server| server.raft.is_leader()).count() > 1),
-    },
-    Witness {
-        name: "a leader stepped down",
-        seen: Seen::Step(|was, is| was.raft.is_leader() && !is.raft.is_leader()),
-    },
-    Witness { name: "a vote was cast for another server", seen: Seen::One(voted_for_another) },
-    Witness { name: "a no-op was committed", seen: Seen::One(|server| server.raft.commit() > Index(0)) },
-    Witness { name: "a command was committed", seen: Seen::One(|server| commands(server) > 0) },
-    Witness { name: "two commands were committed", seen: Seen::One(|server| commands(server) > 1) },
-    Witness { name: "a follower learned of a commit", seen: Seen::Step(learned_a_commit) },
-    Witness { name: "an entry was truncated", seen: Seen::Step(truncated) },
-    Witness { name: "a leader decremented nextIndex", seen: Seen::Step(backed_off) },
-    Witness {
-        name: "an entry from an earlier term was committed",
-        seen: Seen::Step(committed_an_older_term),
-    },
-    Witness {
-        name: "an entry from an earlier term was on a majority, but not committed",
-        seen: Seen::All(older_term_waits),
-    },
-    Witness { name: "a follower lacked two entries", seen: Seen::One(follower_lacks_two) },
-    Witness {
-        name: "a leader crashed",
-        seen: Seen::Step(|was, is| was.raft.is_leader() && restarted(was, is)),
-    },
-    Witness { name: "a server led in two terms", seen: Seen::One(led_twice) },
-    Witness { name: "a crash lost unsynced writes", seen: Seen::Step(lost_writes) },
-    Witness { name: "a committed entry survived a crash", seen: Seen::Step(survived) },
-    Witness {
-        name: "a pre-candidate became a candidate",
-        seen: Seen::Step(|was, is| is_pre_candidate(was) && matches!(is.raft.role(), Role::Candidate { .. })),
-    },
-    Witness {
-        name: "a pre-candidate gave up and followed a leader",
-        seen: Seen::Step(|was, is| is_pre_candidate(was) && is.raft.leader().is_some()),
-    },
-    Witness {
-        name: "a follower lost its leader",
-        seen: Seen::Step(|was, is| in_contact(was) && !in_contact(is) && is.raft.leader().is_some()),
-    },
-    Witness {
-        // With pre-vote, only a leadership transfer makes a follower campaign without asking first (TimeoutNow).
-        name: "a follower campaigned without a pre-vote",
-        seen: Seen::Step(|was, is| {
-            matches!(was.raft.role(), Role::Follower { .. })
-                && matches!(is.raft.role(), Role::Candidate { .. })
-                && was.raft.config().features().pre_vote
-        }),
-    },
-    Witness {
-        name: "a learner joined",
-        seen: Seen::Step(|was, is| {
-            changed(was, is, |was, is| is.learners().count() > was.learners().count())
-        }),
-    },
-    Witness {
-        name: "a learner became a voter",
-        seen: Seen::Step(|was, is| changed(was, is, |was, is| is.voters().len() > was.voters().len())),
-    },
-    Witness {
-        name: "a voter left",
-        seen: Seen::Step(|was, is| changed(was, is, |was, is| is.voters().len() < was.voters().len())),
-    },
-    Witness { name: "a log was compacted", seen: Seen::Step(compacted) },
-    Witness {
-        name: "a follower received part of a snapshot",
-        seen: Seen::Step(|was, is| was.raft.incoming() != is.raft.incoming() && is.raft.incoming().is_some()),
-    },
-    Witness { name: "a snapshot was installed", seen: Seen::Step(installed) },
-    Witness {
-        name: "a snapshot replaced a conflicting log",
-        seen: Seen::Step(|was, is| {
-            installed(was, is) && !is.observed().entries().starts_with(&was.observed().entries())
-        }),
-    },
-    Witness {
-        name: "a server restarted from a snapshot",
-        seen: Seen::Step(|was, is| restarted(was, is) && is.raft.snapshot().is_some()),
-    },
-    Witness {
-        name: "a server with a compacted log was elected",
-        seen: Seen::Step(|was, is| {
-            !was.raft.is_leader() && is.raft.is_leader() && was.raft.snapshot().is_some()
-        }),
-    },
-    Witness {
-        name: "a follower with a snapshot learned of a commit",
-        seen: Seen::Step(|was, is| {
-            let has_one = was.raft.snapshot().is_some() && is.raft.snapshot() == was.raft.snapshot();
-            has_one && learned_a_commit(was, is)
-        }),
-    },
-    Witness {
-        name: "a configuration change was compacted",
-        seen: Seen::Step(|was, is| {
-            compacted(was, is) && was.raft.log().changes().count() > is.raft.log().changes().count()
-        }),
-    },
-    Witness {
-        name: "a snapshot brought a new configuration",
-        seen: Seen::Step(|was, is| installed(was, is) && was.raft.membership() != is.raft.membership()),
-    },
-    Witness {
-        name: "a cluster grew from three voters to five and shrank again, under two leaders",
-        seen: Seen::Step(grew_and_shrank),
-    },
-    Witness {
-        name: "a configuration change was committed",
-        seen: Seen::One(|server| committed_changes(server) > 0),
-    },
-    Witness {
-        name: "two configuration changes were committed",
-        seen: Seen::One(|server| committed_changes(server) > 1),
-    },
-    Witness {
-        name: "a configuration change was rolled back",
-        seen: Seen::Step(|was, is| {
-            let last = was.raft.log().changes().last().and_then(|(at, _)| was.raft.log().get(at));
-            !restarted(was, is) && last.is_some_and(|change| !is.observed().entries().contains(change))
-        }),
-    },
-    Witness {
-        name: "a leader committed its own removal",
-        seen: Seen::Step(|was, is| {
-            let stepped_down =
-                was.raft.is_leader() && !is.raft.is_leader() && is.raft.commit() > was.raft.commit();
-            stepped_down && is.raft.membership().standing(is.raft.id()) != Standing::Voter
-        }),
-    },
-    Witness {
-        name: "a server that joined later became leader",
-        seen: Seen::One(|server| {
-            let initial_voters = server.raft.config().initial_membership().voters();
-            server.raft.is_leader() && !initial_voters.contains(server.raft.id())
-        }),
-    },
-    Witness {
-        name: "a leadership transfer was abandoned",
-        seen: Seen::Step(|was, is| {
-            is_transferring(was) && !is_transferring(is) && is.raft.term() == was.raft.term()
-        }),
-    },
-    Witness {
-        name: "a read was answered after a heartbeat round",
-        seen: Seen::Step(|was, is| {
-            answered(was, is) && was.raft.reads().is_some_and(|reads| reads.open.is_some())
-        }),
-    },
-    Witness {
-        name: "two reads waited at once",
-        seen: Seen::One(|server| unanswered(&server.raft).len() > 1),
-    },
-    Witness {
-        name: "a read waited for the no-op",
-        seen: Seen::One(|server| {
-            let (raft, commit) = (&server.raft, server.raft.commit());
-            !unanswered(raft).is_empty() && raft.log().term_at(commit) != Some(raft.term())
-        }),
-    },
-    Witness {
-        name: "a read was answered through the log",
-        seen: Seen::Step(|was, is| {
-            answered(was, is) && was.raft.reads().is_some_and(|reads| !reads.logged.is_empty())
-        }),
-    },
-    Witness {
-        name: "a replaced leader received a read",
-        seen: Seen::All(|servers| {
-            let asked = |server: &&&Server| {
-                server.raft.reads().is_some_and(|reads| reads.open.is_some() || !reads.waiting.is_empty())
-            };
-            let newest = servers
-                .iter()
-                .filter(|server| server.raft.is_leader())
-                .map(|server| server.raft.term())
-                .max();
-            servers
-                .iter()
-                .filter(asked)
-                .any(|server| newest.is_some_and(|newest| server.raft.term() < newest))
-        }),
-    },
-    Witness {
-        name: "a read was answered without a heartbeat round",
-        seen: Seen::Step(|was, is| {
-            answered(was, is) && was.raft.reads().is_some_and(|reads| reads.open.is_none())
-        }),
-    },
-    Witness {
-        name: "a lease expired",
-        seen: Seen::Step(|was, is| {
-            holds_lease(was) && !holds_lease(is) && is.raft.is_leader() && is.clock.now > was.clock.now
-        }),
-    },
-    Witness {
-        name: "a leader gave up its lease early",
-        seen: Seen::Step(|was, is| {
-            holds_lease(was) && !holds_lease(is) && is.raft.term() == was.raft.term() && is.clock == was.clock
-        }),
-    },
-    Witness {
-        name: "a restarted server kept its lease promise",
-        seen: Seen::One(|server| {
-            matches!(server.raft.role(), Role::Follower { leader: None, in_contact: true })
-                && server.raft.commit() == Index(0)
-        }),
-    },
-    Witness {
-        name: "a server restarted with other settings and kept its longer lease promise",
-        seen: Seen::One(|server| {
-            let promise = server.raft.config().lease().map_or(Span(0), |lease| lease.promise);
-            in_contact(server) && server.raft.promise() > promise
-        }),
-    },
-    Witness {
-        name: "a lease promise from before a restart expired",
-        seen: Seen::Step(|was, is| is.raft.promise() < was.raft.promise()),
-    },
-    Witness {
-        name: "a command was committed twice and executed once",
-        seen: Seen::One(|server| {
-            server.machine.as_ref().is_some_and(|machine| {
-                let was_executed = |at| machine.executed.iter().any(|(_, index)| *index == at);
-                let mut answered = machine.answered.iter();
-                answered.any(|(at, first)| at != first && was_executed(*first) && !was_executed(*at))
-            })
-        }),
-    },
-    Witness {
-        name: "the session table answered a retry",
-        seen: Seen::Step(|was, is| is.raft.is_leader() && !retries_answered(was, is).is_empty()),
-    },
-    Witness { name: "a client retried at another leader", seen: Seen::Step(appended_retry_from_another) },
-    Witness {
-        name: "a session table rebuilt after a crash answered a retry",
-        seen: Seen::Step(|was, is| {
-            let executed_before = |at: &Index| at.0 <= was.ghosts.applied.len() as u64;
-            retries_answered(was, is).iter().any(|first| *first > was.applied && executed_before(first))
-        }),
-    },
-    Witness {
-        name: "a leader stepped down without a new term",
-        seen: Seen::Step(|was, is| {
-            was.raft.is_leader() && is.raft.term() == was.raft.term() && !is.raft.is_leader()
-        }),
-    },
+// Elections, replication and crashes.
+pub const LEADER_ELECTED: &Witness = &one("a leader was elected", |server| server.raft.is_leader());
+pub const RIVAL_CANDIDATES: &Witness = &all("two servers campaigned in the same term", split);
+pub const SECOND_LEADER: &Witness = &all("two servers led, in different terms", |servers| {
+    servers.iter().filter(|server| !server.ghosts.led_terms.is_empty()).count() > 1
+});
+pub const TWO_LEADERS_AT_ONCE: &Witness = &all("two leaders at once, of different terms", |servers| {
+    servers.iter().filter(|server| server.raft.is_leader()).count() > 1
+});
+pub const LEADER_STEPPED_DOWN: &Witness =
+    &step("a leader stepped down", |was, is| was.raft.is_leader() && !is.raft.is_leader());
+pub const VOTE_CAST: &Witness = &one("a vote was cast for another server", voted_for_another);
+pub const NOOP_COMMITTED: &Witness = &one("a no-op was committed", |server| server.raft.commit() > Index(0));
+pub const COMMAND_COMMITTED: &Witness = &one("a command was committed", |server| commands(server) > 0);
+pub const TWO_COMMANDS_COMMITTED: &Witness =
+    &one("two commands were committed", |server| commands(server) > 1);
+pub const FOLLOWER_COMMITTED: &Witness = &step("a follower learned of a commit", learned_a_commit);
+pub const ENTRY_TRUNCATED: &Witness = &step("an entry was truncated", truncated);
+pub const NEXT_INDEX_DECREMENTED: &Witness = &step("a leader decremented nextIndex", backed_off);
+pub const OLDER_TERM_COMMITTED: &Witness =
+    &step("an entry from an earlier term was committed", committed_an_older_term);
+pub const OLDER_TERM_NOT_COMMITTED: &Witness =
+    &all("an entry from an earlier term was on a majority, but not committed", older_term_waits);
+pub const TWO_ENTRIES_MISSING: &Witness = &one("a follower lacked two entries", follower_lacks_two);
+pub const LEADER_CRASHED: &Witness =
+    &step("a leader crashed", |was, is| was.raft.is_leader() && restarted(was, is));
+pub const LEADER_REELECTED: &Witness = &one("a server led in two terms", led_twice);
+pub const UNSYNCED_WRITES_LOST: &Witness = &step("a crash lost unsynced writes", lost_writes);
+pub const COMMIT_SURVIVED_CRASH: &Witness = &step("a committed entry survived a crash", survived);
+
+// Pre-vote, check-quorum and leadership transfer.
+pub const PRE_VOTE_WON: &Witness = &step("a pre-candidate became a candidate", |was, is| {
+    is_pre_candidate(was) && matches!(is.raft.role(), Role::Candidate { .. })
+});
+pub const PRE_VOTE_ABANDONED: &Witness = &step("a pre-candidate gave up and followed a leader", |was, is| {
+    is_pre_candidate(was) && is.raft.leader().is_some()
+});
+pub const LEADER_CONTACT_LOST: &Witness = &step("a follower lost its leader", |was, is| {
+    in_contact(was) && !in_contact(is) && is.raft.leader().is_some()
+});
+pub const STEPPED_DOWN_IN_TERM: &Witness = &step("a leader stepped down without a new term", |was, is| {
+    was.raft.is_leader() && is.raft.term() == was.raft.term() && !is.raft.is_leader()
+});
+// With pre-vote, only a leadership transfer makes a follower campaign without asking first (TimeoutNow).
+pub const TRANSFERRED: &Witness = &step("a follower campaigned without a pre-vote", |was, is| {
+    matches!(was.raft.role(), Role::Follower { .. })
+        && matches!(is.raft.role(), Role::Candidate { .. })
+        && was.raft.config().features().pre_vote
+});
+pub const TRANSFER_ABANDONED: &Witness = &step("a leadership transfer was abandoned", |was, is| {
+    is_transferring(was) && !is_transferring(is) && is.raft.term() == was.raft.term()
+});
+
+// Membership.
+pub const LEARNER_JOINED: &Witness = &step("a learner joined", |was, is| {
+    changed(was, is, |was, is| is.learners().count() > was.learners().count())
+});
+pub const LEARNER_PROMOTED: &Witness = &step("a learner became a voter", |was, is| {
+    changed(was, is, |was, is| is.voters().len() > was.voters().len())
+});
+pub const VOTER_LEFT: &Witness =
+    &step("a voter left", |was, is| changed(was, is, |was, is| is.voters().len() < was.voters().len()));
+pub const CHANGE_COMMITTED: &Witness =
+    &one("a configuration change was committed", |server| committed_changes(server) > 0);
+pub const TWO_CHANGES_COMMITTED: &Witness =
+    &one("two configuration changes were committed", |server| committed_changes(server) > 1);
+pub const CHANGE_ROLLED_BACK: &Witness = &step("a configuration change was rolled back", |was, is| {
+    let last = was.raft.log().changes().last().and_then(|(at, _)| was.raft.log().get(at));
+    !restarted(was, is) && last.is_some_and(|change| !is.observed().entries().contains(change))
+});
+pub const LEADER_REMOVED_ITSELF: &Witness = &step("a leader committed its own removal", |was, is| {
+    let stepped_down = was.raft.is_leader() && !is.raft.is_leader() && is.raft.commit() > was.raft.commit();
+    stepped_down && is.raft.membership().standing(is.raft.id()) != Standing::Voter
+});
+pub const NEW_SERVER_LED: &Witness = &one("a server that joined later became leader", |server| {
+    let initial_voters = server.raft.config().initial_membership().voters();
+    server.raft.is_leader() && !initial_voters.contains(server.raft.id())
+});
+
+// Reads and leases.
+pub const READ_AFTER_ROUND: &Witness = &step("a read was answered after a heartbeat round", |was, is| {
+    answered(was, is) && was.raft.reads().is_some_and(|reads| reads.open.is_some())
+});
+pub const TWO_READS_AT_ONCE: &Witness =
+    &one("two reads waited at once", |server| unanswered(&server.raft).len() > 1);
+pub const READ_WAITED_FOR_NOOP: &Witness = &one("a read waited for the no-op", |server| {
+    let (raft, commit) = (&server.raft, server.raft.commit());
+    !unanswered(raft).is_empty() && raft.log().term_at(commit) != Some(raft.term())
+});
+pub const READ_THROUGH_LOG: &Witness = &step("a read was answered through the log", |was, is| {
+    answered(was, is) && was.raft.reads().is_some_and(|reads| !reads.logged.is_empty())
+});
+pub const READ_AT_REPLACED_LEADER: &Witness = &all("a replaced leader received a read", |servers| {
+    let asked = |server: &&&Server| {
+        server.raft.reads().is_some_and(|reads| reads.open.is_some() || !reads.waiting.is_empty())
+    };
+    let newest =
+        servers.iter().filter(|server| server.raft.is_leader()).map(|server| server.raft.term()).max();
+    servers.iter().filter(asked).any(|server| newest.is_some_and(|newest| server.raft.term() < newest))
+});
+pub const READ_WITHOUT_ROUND: &Witness = &step("a read was answered without a heartbeat round", |was, is| {
+    answered(was, is) && was.raft.reads().is_some_and(|reads| reads.open.is_none())
+});
+pub const LEASE_EXPIRED: &Witness = &step("a lease expired", |was, is| {
+    holds_lease(was) && !holds_lease(is) && is.raft.is_leader() && is.clock.now > was.clock.now
+});
+pub const LEASE_GIVEN_UP: &Witness = &step("a leader gave up its lease early", |was, is| {
+    holds_lease(was) && !holds_lease(is) && is.raft.term() == was.raft.term() && is.clock == was.clock
+});
+pub const PROMISE_KEPT_AFTER_RESTART: &Witness =
+    &one("a restarted server kept its lease promise", |server| {
+        matches!(server.raft.role(), Role::Follower { leader: None, in_contact: true })
+            && server.raft.commit() == Index(0)
+    });
+pub const LONGER_PROMISE_KEPT: &Witness =
+    &one("a server restarted with other settings and kept its longer lease promise", |server| {
+        let promise = server.raft.config().lease().map_or(Span(0), |lease| lease.promise);
+        in_contact(server) && server.raft.promise() > promise
+    });
+pub const OLD_PROMISE_EXPIRED: &Witness =
+    &step("a lease promise from before a restart expired", |was, is| is.raft.promise() < was.raft.promise());
+
+// Snapshots.
+pub const LOG_COMPACTED: &Witness = &step("a log was compacted", compacted);
+pub const SNAPSHOT_PART_RECEIVED: &Witness = &step("a follower received part of a snapshot", |was, is| {
+    was.raft.incoming() != is.raft.incoming() && is.raft.incoming().is_some()
+});
+pub const SNAPSHOT_INSTALLED: &Witness = &step("a snapshot was installed", installed);
+pub const SNAPSHOT_REPLACED_LOG: &Witness = &step("a snapshot replaced a conflicting log", |was, is| {
+    installed(was, is) && !is.observed().entries().starts_with(&was.observed().entries())
+});
+pub const RESTARTED_FROM_SNAPSHOT: &Witness =
+    &step("a server restarted from a snapshot", |was, is| restarted(was, is) && is.raft.snapshot().is_some());
+pub const COMPACTED_SERVER_ELECTED: &Witness =
+    &step("a server with a compacted log was elected", |was, is| {
+        !was.raft.is_leader() && is.raft.is_leader() && was.raft.snapshot().is_some()
+    });
+pub const GREW_AND_SHRANK: &Witness =
+    &step("a cluster grew from three voters to five and shrank again, under two leaders", grew_and_shrank);
+pub const COMMITTED_AFTER_SNAPSHOT: &Witness =
+    &step("a follower with a snapshot learned of a commit", |was, is| {
+        let has_one = was.raft.snapshot().is_some() && is.raft.snapshot() == was.raft.snapshot();
+        has_one && learned_a_commit(was, is)
+    });
+pub const CHANGE_COMPACTED: &Witness = &step("a configuration change was compacted", |was, is| {
+    compacted(was, is) && was.raft.log().changes().count() > is.raft.log().changes().count()
+});
+pub const CONFIGURATION_IN_SNAPSHOT: &Witness = &step("a snapshot brought a new configuration", |was, is| {
+    installed(was, is) && was.raft.membership() != is.raft.membership()
+});
+
+// Client retries.
+pub const DUPLICATE_SKIPPED: &Witness = &one("a command was committed twice and executed once", |server| {
+    server.machine.as_ref().is_some_and(|machine| {
+        let was_executed = |at| machine.executed.iter().any(|(_, index)| *index == at);
+        let mut answered = machine.answered.iter();
+        answered.any(|(at, first)| at != first && was_executed(*first) && !was_executed(*at))
+    })
+});
+pub const RETRY_ANSWERED: &Witness = &step("the session table answered a retry", |was, is| {
+    is.raft.is_leader() && !retries_answered(was, is).is_empty()
+});
+pub const RETRY_AT_NEW_LEADER: &Witness =
+    &step("a client retried at another leader", appended_retry_from_another);
+pub const RETRY_AFTER_CRASH: &Witness =
+    &step("a session table rebuilt after a crash answered a retry", |was, is| {
+        let executed_before = |at: &Index| at.0 <= was.ghosts.applied.len() as u64;
+        retries_answered(was, is).iter().any(|first| *first > was.applied && executed_before(first))
+    });
+
+/// All witnesses. Each check selects its own.
+#[rustfmt::skip]
+pub const WITNESSES: &[&Witness] = &[
+    LEADER_ELECTED, RIVAL_CANDIDATES, SECOND_LEADER, TWO_LEADERS_AT_ONCE, LEADER_STEPPED_DOWN, VOTE_CAST,
+    NOOP_COMMITTED, COMMAND_COMMITTED, TWO_COMMANDS_COMMITTED, FOLLOWER_COMMITTED, ENTRY_TRUNCATED,
+    NEXT_INDEX_DECREMENTED, OLDER_TERM_COMMITTED, OLDER_TERM_NOT_COMMITTED, TWO_ENTRIES_MISSING,
+    LEADER_CRASHED, LEADER_REELECTED, UNSYNCED_WRITES_LOST, COMMIT_SURVIVED_CRASH, PRE_VOTE_WON,
+    PRE_VOTE_ABANDONED, LEADER_CONTACT_LOST, STEPPED_DOWN_IN_TERM, TRANSFERRED, TRANSFER_ABANDONED,
+    LEARNER_JOINED, LEARNER_PROMOTED, VOTER_LEFT, CHANGE_COMMITTED, TWO_CHANGES_COMMITTED, CHANGE_ROLLED_BACK,
+    LEADER_REMOVED_ITSELF, NEW_SERVER_LED, READ_AFTER_ROUND, TWO_READS_AT_ONCE, READ_WAITED_FOR_NOOP,
+    READ_THROUGH_LOG, READ_AT_REPLACED_LEADER, READ_WITHOUT_ROUND, LEASE_EXPIRED, LEASE_GIVEN_UP,
+    PROMISE_KEPT_AFTER_RESTART, LONGER_PROMISE_KEPT, OLD_PROMISE_EXPIRED, LOG_COMPACTED,
+    SNAPSHOT_PART_RECEIVED, SNAPSHOT_INSTALLED, SNAPSHOT_REPLACED_LOG, RESTARTED_FROM_SNAPSHOT,
+    COMPACTED_SERVER_ELECTED, GREW_AND_SHRANK, COMMITTED_AFTER_SNAPSHOT, CHANGE_COMPACTED,
+    CONFIGURATION_IN_SNAPSHOT, DUPLICATE_SKIPPED, RETRY_ANSWERED, RETRY_AT_NEW_LEADER, RETRY_AFTER_CRASH,
 ];
 
-impl Witness {
-    /// Returns the witness with this name.
-    pub fn named(name: &str) -> Option<&'static Witness> {
-        WITNESSES.iter().find(|witness| witness.name == name)
-    }
+const fn one(name: &'static str, seen: fn(&Server) -> bool) -> Witness {
+    Witness { name, seen: Seen::One(seen) }
+}
 
+const fn step(name: &'static str, seen: fn(&Server, &Server) -> bool) -> Witness {
+    Witness { name, seen: Seen::Step(seen) }
+}
+
+const fn all(name: &'static str, seen: fn(&[&Server]) -> bool) -> Witness {
+    Witness { name, seen: Seen::All(seen) }
+}
+
+impl Witness {
     /// Returns whether the witness is seen in a step from `before` to `after`. A server that did not act must be the
     /// same `Arc` in both.
     pub fn is_seen_in(&self, before: &[Arc<Server>], after: &[Arc<Server>]) -> bool {

@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use raftlab_core::{Index, NodeId};
 use stateright::actor::{ActorModel, ActorModelAction, ActorModelState, Envelope, Id, LossyNetwork, Network};
-use stateright::{Expectation, Model, Path, Property as Expected};
+use stateright::{Expectation, Model, Property as Expected};
 
 use crate::adapter::{ServerActor, StepOutput, actor_id, node};
 use crate::bounds::{Bounds, NetworkKind};
@@ -66,16 +66,6 @@ pub struct RaftModel {
     /// Maximum of each counter in `World::spent`, such as the number of crashes.
     pub(crate) limits: Arc<[u32]>,
     meters: Arc<Counters>,
-    pictures: Option<Pictures>,
-}
-
-/// Functions with which stateright's Explorer draws paths and steps. The drawing code is not part of this crate.
-#[derive(Clone, Copy)]
-pub struct Pictures {
-    /// Draws a path from the initial state, as SVG.
-    pub path: fn(&RaftModel, Vec<Action>) -> Option<String>,
-    /// Describes a step, as text.
-    pub step: fn(&RaftModel, &World, Action) -> Option<String>,
 }
 
 /// A state of the world.
@@ -154,19 +144,7 @@ impl RaftModel {
         });
         let inner = ActorModel::new((), ()).actors(actors).init_network(network).lossy_network(lossy);
         let meters = Arc::new(Counters::new(setup.witnesses.len()));
-        RaftModel {
-            inner,
-            limits: budgets::limits(&setup.bounds).into(),
-            setup: setup.into(),
-            meters,
-            pictures: None,
-        }
-    }
-
-    /// Sets the functions that draw paths and steps in stateright's Explorer.
-    #[must_use]
-    pub fn with_pictures(self, pictures: Pictures) -> RaftModel {
-        RaftModel { pictures: Some(pictures), ..self }
+        RaftModel { inner, limits: budgets::limits(&setup.bounds).into(), setup: setup.into(), meters }
     }
 
     /// Returns the setup of this model.
@@ -300,14 +278,6 @@ impl Model for RaftModel {
 
     fn format_action(&self, action: &Action) -> String {
         label(action)
-    }
-
-    fn format_step(&self, world: &World, action: Action) -> Option<String> {
-        self.pictures.and_then(|pictures| (pictures.step)(self, world, action))
-    }
-
-    fn as_svg(&self, path: Path<World, Action>) -> Option<String> {
-        self.pictures.and_then(|pictures| (pictures.path)(self, path.into_actions()))
     }
 
     fn properties(&self) -> Vec<Expected<Self>> {

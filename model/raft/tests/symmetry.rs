@@ -195,7 +195,7 @@ fn seen_in(before: &Server, after: &Server) -> Vec<bool> {
         Seen::Step(seen) => seen(before, after),
         Seen::All(_) => false,
     };
-    WITNESSES.iter().map(seen).collect()
+    WITNESSES.iter().copied().map(seen).collect()
 }
 
 /// Checks that properties and witnesses give the same result for servers and their renamed copies.

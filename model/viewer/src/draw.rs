@@ -35,7 +35,8 @@ pub fn select(stream: &mut Stream, Selection { to, hide, only }: &Selection) {
     }
     let is_visible = |server: &String| !hide.contains(server);
     let has_kind = |message: &Message| only.is_empty() || only.contains(&message.kind);
-    let is_shown = |message: &Message| has_kind(message) && is_visible(&message.from) && is_visible(&message.to);
+    let is_shown =
+        |message: &Message| has_kind(message) && is_visible(&message.from) && is_visible(&message.to);
     let ids = |keep: &dyn Fn(&Message) -> bool| -> BTreeSet<u64> {
         messages(stream).into_iter().filter(|(_, (_, message))| keep(message)).map(|(id, _)| id).collect()
     };

@@ -70,7 +70,9 @@ pub fn page_within(mut stream: Stream, bytes_max: usize) -> String {
             stream.initial.extend(event.after);
             stream.in_flight.extend(event.sent);
         }
-        stream.in_flight.retain(|message| stream.events.iter().any(|event| event.delivered == Some(message.id)));
+        stream
+            .in_flight
+            .retain(|message| stream.events.iter().any(|event| event.delivered == Some(message.id)));
         let note = format!("Steps 1 to {} are not shown, to keep this page small.", stream.events[0].at - 1);
         stream.notes = [&[note], &notes[..]].concat();
     }

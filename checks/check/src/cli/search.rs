@@ -1,26 +1,18 @@
 //! Flags that control a search.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use clap::{Args, ValueEnum};
+use clap::Args;
 use raftlab_checker::memory;
 use raftlab_checker::search::{Engine, Plan};
-use raftlab_explorer::Mode;
+use raftlab_explorer::{Cluster, Mode};
 use raftlab_units::Failure;
 
-use super::{ClusterArgs, bytes, flag, one_of};
+use super::{Choices, SWITCH, one_of};
+use crate::commands::{invalid, read};
 
-/// On or off.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum Switch {
-    /// On.
-    On,
-    /// Off.
-    Off,
-}
-
-const ENGINES: &[(&str, Engine, &str)] = &[
+const ENGINES: Choices<Engine> = &[
     ("explorer", Engine::Explorer, "Breadth first, on all cores. Always finds the shortest counterexample"),
     (
         "stateright-bfs",
@@ -60,9 +52,13 @@ pub struct SearchArgs {
     /// Exit with 0 instead of 3 if the search is incomplete and finds no violation
     #[arg(long)]
     pub allow_incomplete: bool,
-    /// Processes that share the search.
-    #[command(flatten)]
-    pub cluster: ClusterArgs,
+    /// Divide the search among several processes. FILE has one `host:port` per line. Start each process with the same
+    /// check, bounds and file. Implies --fingerprints
+    #[arg(long, value_name = "FILE", requires = "process", conflicts_with = "exact")]
+    pub hosts: Option<PathBuf>,
+    /// Position of this process in the list of --hosts, counted from 0
+    #[arg(long, value_name = "I", requires = "hosts")]
+    pub process: Option<usize>,
     /// Options of every search.
     #[command(flatten)]
     pub common: EngineArgs,
@@ -74,8 +70,8 @@ pub struct SearchArgs {
 pub struct EngineArgs {
     /// Search only one of several states that differ only in the names of the servers [default: on; always off with
     /// more than six servers]
-    #[arg(long, value_enum, value_name = "WHEN")]
-    pub symmetry: Option<Switch>,
+    #[arg(long, value_parser = one_of(SWITCH), value_name = "WHEN")]
+    pub symmetry: Option<bool>,
     /// Compare whole states, or 108-bit fingerprints of them with symmetry reduction (default)
     #[arg(long, conflicts_with = "fingerprints")]
     pub exact: bool,
@@ -94,36 +90,29 @@ pub struct EngineArgs {
     pub max_memory: Option<u64>,
 }
 
+/// Returns the name of an engine on the command line and in reports.
+pub fn engine_name(engine: Engine) -> &'static str {
+    ENGINES.iter().find(|(_, named, _)| *named == engine).map_or("", |(name, ..)| name)
+}
+
 impl SearchArgs {
-    /// Returns the plan of this search. `seed` is used by engines that search at random.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the engine does not support a flag. Ignoring the flag would make the result misleading.
-    pub fn plan(&self, seed: u64) -> Result<Plan, Failure> {
-        if let Some(flag) = self.unsupported() {
-            return Err(Failure::usage(format!(
-                "--engine {} does not support {flag}: remove one of them",
-                self.engine.name()
-            )));
-        }
-        let cluster = self.cluster.cluster()?;
+    /// Returns the plan for searching a number of worlds. `seed` is used by engines that search at random.
+    pub fn plan(&self, seed: u64, worlds: usize) -> Result<Plan, Failure> {
+        self.check_flags(worlds)?;
+        let cluster = self
+            .hosts
+            .as_ref()
+            .zip(self.process)
+            .map(|(file, process)| cluster(file, process))
+            .transpose()?;
         let fingerprints = cluster.is_some() || self.spill.is_some() || self.common.fingerprints;
         // Divide the default memory limit among the processes, because they may all run on one machine.
         let share = cluster.as_ref().map_or(1, |cluster| cluster.hosts.len() as u64);
-        let common = EngineArgs {
-            fingerprints,
-            max_memory: self
-                .common
-                .max_memory
-                .or_else(|| memory::sensible_limit().map(|bytes| bytes / share)),
-            ..self.common.clone()
-        };
-        let cores = || std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
-        let by_default = || if self.engine == Engine::Explorer { cores() } else { 1 };
+        let max_memory = self.common.max_memory.or(memory::sensible_limit().map(|bytes| bytes / share));
+        let cores = std::thread::available_parallelism().ok().filter(|_| self.engine == Engine::Explorer);
         Ok(Plan {
             engine: self.engine,
-            threads: self.threads.map_or_else(by_default, usize::from),
+            threads: self.threads.map_or(cores.map_or(1, usize::from), usize::from),
             max_depth: self.max_depth,
             max_states: self.max_states,
             checkpoint: self.checkpoint.clone(),
@@ -131,44 +120,41 @@ impl SearchArgs {
             spill: self.spill.clone(),
             cluster,
             seed,
-            ..common.plan()
+            ..EngineArgs { fingerprints, max_memory, ..self.common }.plan()
         })
     }
 
-    /// Returns the first given flag that only the explorer supports, if another engine is selected.
-    fn unsupported(&self) -> Option<&'static str> {
-        let given = [
+    /// Fails if a flag needs the explorer, a single world or a directory, and that is not given. Ignoring the flag would
+    /// make the result misleading.
+    fn check_flags(&self, worlds: usize) -> Result<(), Failure> {
+        let first = |flags: &[(&'static str, bool)]| {
+            flags.iter().find(|(_, is_given)| *is_given).map(|(flag, _)| *flag)
+        };
+        let of_one_world = first(&[
+            ("--checkpoint", self.checkpoint.is_some()),
+            ("--resume", self.resume.is_some()),
+            ("--hosts", self.hosts.is_some()),
+        ]);
+        let of_explorer = first(&[
             ("--symmetry", self.common.symmetry.is_some()),
             ("--exact", self.common.exact),
             ("--fingerprints", self.common.fingerprints),
             ("--max-depth", self.max_depth.is_some()),
-            ("--checkpoint", self.checkpoint.is_some()),
-            ("--resume", self.resume.is_some()),
             ("--spill", self.spill.is_some()),
-            ("--hosts", self.cluster.hosts.is_some()),
-        ];
-        let is_unsupported = self.engine != Engine::Explorer;
-        given.iter().find(|(_, is_given)| *is_given && is_unsupported).map(|(flag, _)| *flag)
-    }
-
-    /// Returns the given flags that can affect the result, as they are typed, each after a space.
-    pub fn flags(&self) -> String {
-        let engine = Some(self.engine.name()).filter(|_| self.engine != Engine::default());
-        let directory = |given: &Option<PathBuf>| given.as_ref().map(|dir| dir.display().to_string());
-        let allow = if self.allow_incomplete { " --allow-incomplete" } else { "" };
-        [
-            flag("engine", engine),
-            flag("threads", self.threads),
-            self.common.flags(),
-            flag("max-depth", self.max_depth),
-            flag("max-states", self.max_states),
-            flag("checkpoint", directory(&self.checkpoint)),
-            flag("resume", directory(&self.resume)),
-            flag("spill", directory(&self.spill)),
-            self.cluster.flags(),
-        ]
-        .concat()
-            + allow
+        ]);
+        if let Some(flag) = of_explorer.or(of_one_world).filter(|_| self.engine != Engine::Explorer) {
+            let engine = engine_name(self.engine);
+            Err(Failure::usage(format!("--engine {engine} does not support {flag}: remove one of them")))
+        } else if let Some(flag) = of_one_world.filter(|_| worlds > 1) {
+            Err(Failure::usage(format!(
+                "{flag} works with one world, but this run has {worlds}: choose one, as with --world 1"
+            )))
+        } else if let Some(dir) = self.resume.as_ref().filter(|dir| !dir.is_dir()) {
+            let advice = "--resume needs a directory that --checkpoint has written";
+            Err(Failure::io(format!("{}: directory not found; {advice}", dir.display())))
+        } else {
+            Ok(())
+        }
     }
 }
 
@@ -177,26 +163,57 @@ impl EngineArgs {
     pub fn plan(&self) -> Plan {
         let prints = Mode::Fingerprints { seed: self.fingerprint_seed.unwrap_or(0) };
         Plan {
-            symmetry: self.symmetry != Some(Switch::Off),
+            without_symmetry: self.symmetry == Some(false),
             mode: if self.fingerprints { prints } else { Mode::Exact },
             timeout: self.timeout,
             max_memory: self.max_memory.or_else(memory::sensible_limit),
             ..Plan::default()
         }
     }
+}
 
-    /// Returns the given flags that can affect the result, as they are typed, each after a space.
-    pub fn flags(&self) -> String {
-        let symmetry = self.symmetry.map(|symmetry| if symmetry == Switch::On { "on" } else { "off" });
-        let prints = if self.fingerprints { " --fingerprints" } else { "" };
-        let mode = if self.exact { " --exact" } else { prints };
-        [
-            flag("symmetry", symmetry),
-            mode.to_string(),
-            flag("fingerprint-seed", self.fingerprint_seed),
-            flag("timeout", self.timeout.map(|time| format!("{}s", time.as_secs()))),
-            flag("max-memory", self.max_memory),
-        ]
-        .concat()
+/// Reads the addresses of the processes that share a search. Empty lines and everything after `#` are ignored.
+fn cluster(file: &Path, process: usize) -> Result<Cluster, Failure> {
+    if cfg!(not(feature = "distributed")) {
+        return Err(Failure::usage(
+            "--hosts is not part of this build: build it with `--features distributed`",
+        ));
     }
+    let (text, mut hosts) = (read(file)?, Vec::new());
+    let lines = text.lines().map(|line| line.split('#').next().unwrap_or_default().trim().to_string());
+    for (at, host) in (1..).zip(lines).filter(|(_, host)| !host.is_empty()) {
+        let wrong = |why: &str| Failure::data(format!("{}:{at}: `{host}` {why}", file.display()));
+        let (name, port) = host.rsplit_once(':').unwrap_or_default();
+        if name.is_empty()
+            || name.contains(char::is_whitespace)
+            || !port.parse().is_ok_and(|port: u16| port > 0)
+        {
+            return Err(wrong("is not an address such as 10.0.0.1:7101"));
+        } else if hosts.contains(&host) {
+            return Err(wrong("is listed twice, but each process needs its own address"));
+        }
+        hosts.push(host);
+    }
+    match hosts.len().checked_sub(1) {
+        None => Err(invalid(file, "no process is listed; write one address per line, such as 10.0.0.1:7101")),
+        Some(last) if process > last => Err(Failure::usage(format!(
+            "--process {process}: {} lists the processes from 0 to {last}",
+            file.display()
+        ))),
+        Some(_) => Ok(Cluster::new(process, hosts)),
+    }
+}
+
+/// Parses `512MiB`, `8GiB`, or a plain number of bytes.
+fn bytes(text: &str) -> Result<u64, String> {
+    let digits = text.trim_end_matches(char::is_alphabetic);
+    let unit = match &text[digits.len()..] {
+        "" | "B" => 1,
+        "KiB" => 1 << 10,
+        "MiB" => 1 << 20,
+        "GiB" => 1 << 30,
+        unit => return Err(format!("`{unit}` is not a unit of memory; use KiB, MiB or GiB")),
+    };
+    let count: u64 = digits.parse().map_err(|_| format!("`{text}` is not a size such as 512MiB or 8GiB"))?;
+    count.checked_mul(unit).ok_or_else(|| format!("`{text}` is too large"))
 }

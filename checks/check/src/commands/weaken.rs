@@ -1,302 +1,149 @@
-//! `check weaken`: disables a rule of Raft and finds the shortest execution that violates a property.
-//!
-//! The same world is then explored with the rule enabled. If it holds there, the violation is caused by the missing
-//! rule, and not by the property or the model.
+//! `check weaken`: disables a rule of Raft and finds the shortest execution that violates a property. The same world is
+//! also explored with the rule enabled: see [`Experiment`].
 
 use std::collections::BTreeMap;
-use std::fs;
+use std::path::Path;
 
-use raftlab_checker::gallery::{self, Counterexample};
-use raftlab_checker::render::{self, Options};
-use raftlab_checker::search::{Outcome, Plan, Violation, search};
-use raftlab_checker::trace::{Finding, NO_RULE, Trace};
-use raftlab_cli::console::{Console, text_width};
-use raftlab_cli::rundir::{self, RunDir};
-use raftlab_cli::{Common, WriteOut};
+use raftlab_checker::gallery::{self, Counterexample, Experiment};
+use raftlab_checker::search::{Plan, SearchResult, search};
+use raftlab_checker::trace::{NO_RULE, Trace};
+use raftlab_cli::WriteOut;
+use raftlab_cli::console::text_width;
+use raftlab_cli::rundir::RunDir;
 use raftlab_model::Setup;
 use raftlab_units::Failure;
 use raftlab_units::format::grouped;
-use raftlab_viewer::Verdict;
+use raftlab_viewer::{Verdict, draw};
 use rayon::prelude::*;
-use serde::Serialize;
+use serde_json::{Value, json};
 
+use super::Context;
 use crate::cli::WeakenArgs;
-use crate::report::describe;
-
-/// Report of `check weaken` as JSON.
-#[derive(Debug, Serialize)]
-struct WeakenReport {
-    schema: &'static str,
-    rules: Vec<RuleReport>,
-}
-
-/// Result for one rule.
-#[derive(Debug, Serialize)]
-struct RuleReport {
-    rule: &'static str,
-    bug: &'static str,
-    way: String,
-    property: &'static str,
-    /// "VIOLATED, as expected" if the property is violated without the rule, and holds with it.
-    verdict: Verdict,
-    violated: bool,
-    steps: Option<usize>,
-    shortest: bool,
-    /// Number of distinct states until the violation. Symmetric states count once.
-    states: u64,
-    /// Number of distinct states until the violation. Symmetric states count separately.
-    states_full: u64,
-    seconds: f64,
-    /// Number of distinct states of the same world with the rule enabled. Symmetric states count once.
-    states_with_rule: u64,
-    /// Number of distinct states with the rule enabled. Symmetric states count separately.
-    states_with_rule_full: u64,
-    /// True if the world was explored completely with the rule enabled, without a violation.
-    holds_with_rule: bool,
-    trace: Option<String>,
-    /// The execution as text, for people.
-    #[serde(skip)]
-    drawing: Option<String>,
-    /// Text of the trace.
-    #[serde(skip)]
-    text: String,
-}
+use crate::report::{describe, mark};
 
 /// Disables the given rule, and shows what breaks. With `all`, does this for every rule separately.
-pub fn weaken(args: &WeakenArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
-    let counterexamples: Vec<&Counterexample> =
-        if args.rule == "all" { gallery::all().collect() } else { vec![super::rule(&args.rule)?] };
+pub(super) fn weaken(args: &WeakenArgs, context: &Context) -> Result<u8, Failure> {
+    let Context { common, console, flags, .. } = context;
+    let entries: Vec<_> =
+        if args.rule == "all" { gallery::all().collect() } else { vec![gallery::find(&args.rule)?] };
+    if args.write && !args.gallery.is_dir() {
+        return Err(Failure::usage(format!(
+            "--write updates the gallery in raftlab's repository, but there is no directory {}: run this in a checkout, \
+             or name the directory with --gallery",
+            args.gallery.display()
+        )));
+    }
     let dir = RunDir::create(common.out.as_deref(), "weaken")?;
-    if args.write {
-        rundir::make_writable(&args.gallery)?;
-    }
     // Each thread searches the world of one rule. All threads share the memory.
-    let plan = args.engine.plan();
-    let share = |bytes| bytes / rayon::current_num_threads().max(1) as u64;
-    let plan = Plan { max_memory: plan.max_memory.map(share), ..plan };
-    let with_rules = search_with_rules(&counterexamples, &plan, console)?;
-    let experiment = Experiment { plan, with_rules, args, dir: &dir, common, console };
-    let rules =
-        counterexamples.par_iter().map(|counterexample| experiment.run(counterexample)).collect::<Vec<_>>();
-    let rules = rules.into_iter().collect::<Result<Vec<_>, _>>()?;
-    let verdict = rules.iter().fold(Verdict::Verified, |worst, rule| worst.worse(rule.verdict));
-    if args.write && verdict == Verdict::ViolatedAsExpected {
-        let updated: Vec<_> = rules.iter().map(|rule| rule.text.as_str()).collect();
-        let path = args.gallery.join("README.md");
-        fs::write(&path, gallery::index(&updated)).map_err(|error| Failure::at(&path, &error))?;
-    } else if args.write {
-        console.note(
-            "the index of the gallery was not updated, because not every rule was shown to be necessary",
-        );
+    let mut plan = args.engine.plan();
+    plan.max_memory = plan.max_memory.map(|bytes| bytes / rayon::current_num_threads() as u64);
+    let with_rules: BTreeMap<_, _> = entries.iter().map(|entry| (world(entry), entry.with_rule())).collect();
+    let with_rules = with_rules
+        .into_par_iter()
+        .map(|(world, setup)| Ok((world, searched("all rules enabled", setup, &plan, context)?)));
+    let with_rules = with_rules.collect::<Result<BTreeMap<_, _>, Failure>>()?;
+    let results = entries.par_iter().map(|&entry| {
+        let without_rule = searched(entry.name, entry.setup(), &plan, context)?;
+        let experiment = Experiment { entry, without_rule, with_rule: &with_rules[&world(entry)] };
+        Ok((
+            experiment.verdict(),
+            (report(&experiment, entries.len() == 1, &dir, context)?, experiment.trace()),
+        ))
+    });
+    let (verdicts, (rules, traces)): (Vec<_>, (Vec<_>, Vec<_>)) = results.collect::<Result<_, Failure>>()?;
+    let proven =
+        traces.into_iter().zip(&verdicts).filter(|(_, verdict)| **verdict == Verdict::ViolatedAsExpected);
+    let proven: Vec<_> = proven.filter_map(|(trace, _)| trace).collect();
+    if args.write {
+        write_gallery(&args.gallery, &proven)?;
+        console.note(&format!(
+            "wrote   {} of {} traces to {}",
+            proven.len(),
+            entries.len(),
+            args.gallery.display()
+        ));
     }
-    let report = WeakenReport { schema: "raftlab-weaken/1", rules };
-    let json = super::json(&report)?;
-    dir.write("report.json", &json)?;
-    dir.write("verdict.txt", &format!("{verdict}\n"))?;
-    match (common.write_out, &report.rules[..]) {
-        (WriteOut::Json, _) => console.print(&json),
-        (WriteOut::Table, [RuleReport { drawing: Some(drawing), trace, .. }]) => {
-            console.print(&format!("\n{drawing}\n"));
-            console.note(&format!("trace   {}", trace.as_deref().unwrap_or_default()));
-        }
-        (WriteOut::Table, rules) if rules.len() > 1 => {
-            let necessary = rules.iter().filter(|rule| rule.verdict == Verdict::ViolatedAsExpected).count();
-            console.print(&format!(
-                "{necessary} of {} rules are necessary: without them, the property is violated\n",
-                rules.len()
-            ));
-        }
-        _ => {}
+    if entries.len() > 1 {
+        let necessary = format!("{} of {} rules are necessary", proven.len(), entries.len());
+        context.print(WriteOut::Table, &(necessary + ": without them, the property is violated\n"));
     }
-    let flags = args.engine.flags();
     console.note(&format!("report  {}\nrerun   check weaken {}{flags}", dir.path().display(), args.rule));
-    Ok(verdict.exit())
+    let verdict = verdicts.into_iter().fold(Verdict::Verified, Verdict::worse);
+    context.finish(&dir, json!({"schema": "raftlab-weaken/1", "rules": rules}), verdict, false)
 }
 
-/// Results of the searches with all rules enabled, by [`key`]. Entries with equal worlds share one search.
-type WithRules = BTreeMap<String, Outcome>;
+/// Returns the bounds and liveness properties with the rule enabled. Entries in which they are equal share one search.
+fn world(entry: &Counterexample) -> (String, Vec<&'static str>) {
+    let setup = entry.with_rule();
+    (setup.bounds.to_string(), setup.liveness.iter().map(|property| property.name).collect())
+}
 
-fn search_with_rules(
-    counterexamples: &[&Counterexample],
+fn searched(
+    name: &str,
+    setup: Setup,
     plan: &Plan,
-    console: &Console,
-) -> Result<WithRules, Failure> {
-    let setups: BTreeMap<_, _> = counterexamples
-        .iter()
-        .map(|counterexample| counterexample.with_rule())
-        .map(|setup| (key(&setup), setup))
-        .collect();
-    let search =
-        |(bounds, setup): (String, Setup)| Ok((bounds, searched("all rules enabled", setup, plan, console)?));
-    setups.into_par_iter().map(search).collect()
+    Context { console, .. }: &Context,
+) -> Result<SearchResult, Failure> {
+    search(name, setup, plan, &|progress| console.progress(|| format!("{name} {}", describe(progress))))
 }
 
-/// Returns a cache key of bounds and liveness properties. Setups with the same key share one search.
-fn key(setup: &Setup) -> String {
-    let liveness = setup.liveness.iter().map(|property| property.name);
-    [&*setup.bounds.to_string()].into_iter().chain(liveness).collect::<Vec<_>>().join(" · ")
-}
-
-fn searched(name: &str, setup: Setup, plan: &Plan, console: &Console) -> Result<Outcome, Failure> {
-    let line = console.line(name);
-    search(name, setup, plan, &|progress| line.update(|| describe(progress))).map_err(super::bug)
-}
-
-/// Everything needed to examine a rule.
-struct Experiment<'a> {
-    plan: Plan,
-    with_rules: WithRules,
-    args: &'a WeakenArgs,
-    dir: &'a RunDir,
-    common: &'a Common,
-    console: &'a Console,
-}
-
-impl Experiment<'_> {
-    /// Explores the world of one rule with the rule disabled.
-    fn run(&self, counterexample: &Counterexample) -> Result<RuleReport, Failure> {
-        let with_rule = &self.with_rules[&key(&counterexample.with_rule())];
-        let without_rule = searched(counterexample.name, counterexample.setup(), &self.plan, self.console)?;
-        if let Some(violation) = &with_rule.violation {
-            let bounds = counterexample.with_rule().bounds;
-            let trace =
-                Trace::of_walk(NO_RULE, violation, &bounds, &format!("check weaken {}", counterexample.name))
-                    .map_err(super::bug)?;
-            let path =
-                self.dir.write(&format!("{}-rule-on.trace", counterexample.name), &trace.to_string())?;
-            self.console.note(&format!(
-                "with all rules enabled, {} is violated too: {}",
-                violation.property.name,
-                path.display()
-            ));
-        }
-        let violation = without_rule.violation.as_ref();
-        let finding = Finding { without_rule: &without_rule, with_rule };
-        let trace = violation.map(|violation| Trace::of_counterexample(counterexample, violation, &finding));
-        let verdict = verdict(&without_rule, with_rule);
-        let path = trace.as_ref().map(|trace| self.keep(counterexample, trace, verdict)).transpose()?;
-        let drawing = violation.map(|violation| draw(counterexample, violation));
-        let mut report = RuleReport::new(counterexample, verdict, &finding, path, drawing);
-        report.text = trace.map(|trace| trace.to_string()).unwrap_or_default();
-        if self.common.write_out != WriteOut::Json {
-            let text = if self.args.rule == "all" || self.common.write_out == WriteOut::Simple {
-                report.line(self.console)
-            } else {
-                report.explanation(&finding, self.console)
-            };
-            self.console.print(&text);
-        }
-        Ok(report)
+/// Saves the traces of an experiment, prints its result, and returns it as JSON. `has_details` adds the execution.
+fn report(
+    experiment: &Experiment,
+    has_details: bool,
+    dir: &RunDir,
+    context: &Context,
+) -> Result<Value, Failure> {
+    let (Experiment { entry, without_rule, with_rule }, console) = (experiment, &context.console);
+    let Counterexample { name, property, .. } = entry;
+    if let Some(violation) = &with_rule.violation {
+        let trace = Trace::new(NO_RULE, violation, &with_rule.setup.bounds, &format!("check weaken {name}"))?;
+        let (path, violated) =
+            (dir.write(&format!("{name}-rule-on.trace"), &trace.to_string())?, violation.property.name);
+        console.note(&format!("with all rules enabled, {violated} is violated too: {}", path.display()));
     }
-
-    /// Writes the trace into the run's directory. With `--write`, writes it into the gallery if the rule is verified.
-    fn keep(
-        &self,
-        counterexample: &Counterexample,
-        trace: &Trace,
-        verdict: Verdict,
-    ) -> Result<String, Failure> {
-        let name = format!("{}.trace", counterexample.name);
-        let mut path = self.dir.write(&name, &trace.to_string())?;
-        if self.args.write && verdict == Verdict::ViolatedAsExpected {
-            path = self.args.gallery.join(&name);
-            fs::write(&path, trace.to_string()).map_err(|error| Failure::at(&path, &error))?;
-        }
-        Ok(path.display().to_string())
-    }
-}
-
-/// Returns the verdict on one rule. "As expected" means that the property is violated with the rule disabled, and that the
-/// same world was explored completely with the rule enabled, without a violation.
-fn verdict(without_rule: &Outcome, with_rule: &Outcome) -> Verdict {
-    if with_rule.violation.is_some() {
-        Verdict::Violated
-    } else if with_rule.limit.is_some() || without_rule.violation.is_none() && without_rule.limit.is_some() {
-        Verdict::Incomplete
-    } else if without_rule.violation.is_none() {
-        Verdict::Vacuous
-    } else {
-        Verdict::ViolatedAsExpected
-    }
-}
-
-/// Draws the execution that violates the property.
-fn draw(counterexample: &Counterexample, violation: &Violation) -> String {
-    let options = Options {
-        title: counterexample.title.to_string(),
-        why: counterexample.ending(&violation.why),
-        width: text_width(),
-        ..Options::default()
-    };
-    render::text::draw(&violation.story, &options)
-}
-
-impl RuleReport {
-    fn new(
-        counterexample: &Counterexample,
-        verdict: Verdict,
-        finding: &Finding,
-        trace: Option<String>,
-        drawing: Option<String>,
-    ) -> RuleReport {
-        let Finding { without_rule, with_rule } = finding;
-        let violation = without_rule.violation.as_ref();
-        RuleReport {
-            rule: counterexample.name,
-            bug: counterexample.bug,
-            way: counterexample.weakening.to_string(),
-            property: counterexample.property,
-            verdict,
-            violated: violation.is_some(),
-            steps: violation.map(|violation| violation.story.steps.len()),
-            shortest: violation.is_some_and(|violation| violation.shortest),
-            states: without_rule.progress.states,
-            states_full: without_rule.states_full,
-            seconds: without_rule.progress.elapsed.as_secs_f64(),
-            states_with_rule: with_rule.progress.states,
-            states_with_rule_full: with_rule.states_full,
-            holds_with_rule: with_rule.violation.is_none() && with_rule.limit.is_none(),
-            trace,
-            drawing,
-            text: String::new(),
-        }
-    }
-
-    fn mark(&self, console: &Console) -> String {
-        if self.verdict == Verdict::ViolatedAsExpected { console.green("✔") } else { console.red("✗") }
-    }
-
-    /// Returns one line, for a list of rules.
-    fn line(&self, console: &Console) -> String {
-        let steps = self.steps.map_or("no violation".to_string(), |steps| format!("{steps} steps"));
-        let mark = self.mark(console);
-        let doubt = if self.holds_with_rule { "" } else { " (not verified with the rule)" };
-        format!("{mark} {:28} {steps:>8}  {}{doubt}\n", self.rule, self.property)
-    }
-
-    /// Explains the result for a single rule.
-    fn explanation(&self, finding: &Finding, console: &Console) -> String {
-        let Finding { without_rule, with_rule } = finding;
-        let (mark, property) = (self.mark(console), self.property);
-        let without = match self.steps {
+    let path = experiment.trace().map(|trace| dir.write(&format!("{name}.trace"), &trace.to_string()));
+    let path = path.transpose()?.map(|path| path.display().to_string());
+    let (violation, holds) = (without_rule.violation.as_ref(), with_rule.is_complete());
+    let (steps, mark) =
+        (violation.map(|violation| violation.story.steps.len()), mark(experiment.verdict(), console));
+    if has_details && context.common.write_out == WriteOut::Table {
+        let without = match steps {
             Some(steps) => format!("without this rule, {property} is violated after {steps} steps"),
-            None => format!("{property} holds without this rule, too ({})", end(without_rule)),
+            None => format!("{property} holds without this rule, too ({})", without_rule.ending()),
         };
-        let with = if self.holds_with_rule { "holds" } else { "was not shown to hold" };
-        format!(
-            "{mark} {}: {without}\n  With the rule, it {with} in the same world ({} states, {}).\n",
-            self.rule,
-            grouped(self.states_with_rule),
-            end(with_rule),
-        )
+        let (with, ending) = if holds {
+            ("holds", "explored completely")
+        } else {
+            ("was not shown to hold", with_rule.ending())
+        };
+        let states = grouped(with_rule.report.progress.states);
+        console.print(&format!("{mark} {name}: {without}\n  With the rule, it {with} in the same world ({states} states, {ending}).\n"));
+        if let Some((violation, path)) = violation.zip(path.as_ref()) {
+            console.print(&format!("\n{}\n", draw::text(&entry.stream(&violation.story), text_width())));
+            console.note(&format!("trace   {path}"));
+        }
+    } else if context.common.write_out != WriteOut::Json {
+        let steps = steps.map_or("no violation".to_string(), |steps| format!("{steps} steps"));
+        let doubt = if holds { "" } else { " (not verified with the rule)" };
+        console.print(&format!("{mark} {name:28} {steps:>8}  {property}{doubt}\n"));
     }
+    // In `states`, symmetric states count once. In `states_full`, they count separately.
+    let (without, with) = (&without_rule.report, &with_rule.report);
+    Ok(json!({
+        "rule": name, "bug": entry.bug, "way": entry.weakening.to_string(), "property": property,
+        "verdict": experiment.verdict(), "violated": violation.is_some(), "steps": steps, "trace": path,
+        "shortest": violation.is_some_and(|violation| violation.shortest),
+        "states": without.progress.states, "states_full": without.full_states,
+        "seconds": without.progress.elapsed.as_secs_f64(),
+        "holds_with_rule": holds, "states_with_rule": with.progress.states, "states_with_rule_full": with.full_states,
+    }))
 }
 
-/// Describes how a search ended.
-fn end(outcome: &Outcome) -> &'static str {
-    match outcome.limit {
-        Some(limit) => limit.description(),
-        None if outcome.violation.is_some() => "stopped at the first violation",
-        None => "explored completely",
+/// Writes traces into the directory of the gallery, and updates its index.
+fn write_gallery(dir: &Path, traces: &[Trace]) -> Result<(), Failure> {
+    for trace in traces {
+        super::write(&dir.join(format!("{}.trace", trace.name("rule"))), &trace.to_string())?;
     }
+    super::write(&dir.join("README.md"), &gallery::index(traces))
 }

@@ -8,10 +8,11 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::convert::Infallible;
 use std::mem;
 
-use raftlab_checker::stream::{self, Event, Kind, Mark, Message, ServerState, Violation};
+use raftlab_checker::{explain, stream};
 use raftlab_core::{Answer, AppendResult, Body, Command, Entry, Index, Input, NodeId, Payload, Raft, Timer};
 use raftlab_model::{self as model, StepOutput, Tick};
 use raftlab_node::kv::{self, Operation};
+use raftlab_viewer::stream::{Event, Kind, Mark, Message, ServerState, Stream, Violation};
 
 use super::server::{Server, StepResult};
 
@@ -200,14 +201,12 @@ impl Events {
             self.catch_up(id, after);
         }
         if let Some(last) = self.list.last_mut() {
-            let is_named =
-                |name: &String| text.split(|c: char| !c.is_alphanumeric()).any(|word| word == name);
-            let mut servers: Vec<_> = self.states.keys().map(ToString::to_string).filter(is_named).collect();
-            if servers.is_empty() {
-                servers.push(id.to_string());
+            let names: Vec<_> = self.states.keys().map(ToString::to_string).collect();
+            let mut violation = Violation::new(property, readable(text.to_string()), &names);
+            if violation.servers.is_empty() {
+                violation.servers.push(id.to_string());
             }
-            let (property, text) = (property.to_string(), readable(text.to_string()));
-            last.violation.get_or_insert(Violation { property, text, servers });
+            last.violation.get_or_insert(violation);
             last.mark = Some(Mark::Violation);
         }
     }
@@ -342,8 +341,9 @@ fn describe(
     let Ok(waiting) = server.unsynced().persist(|_| Ok::<(), Infallible>(()));
     let sent = done.sent.iter().cloned().chain(waiting.messages).collect();
     let output = StepOutput { sent, written: Vec::new() };
-    let because = stream::because(&was, &input, is, &output).into_iter().map(readable).collect();
-    let (kind, label) = stream::describe(id, &input);
+    let because =
+        explain::explain(&was, &input, is, &output).into_iter().map(|reason| readable(reason.text)).collect();
+    let (kind, label) = explain::describe(id, &input);
     let removed = done.unchanged_to.map_or(&[][..], |index| was.raft.log().after(index, usize::MAX));
     let label = match removed {
         [only] => format!("{id} deletes an uncommitted entry{}", entry_text(only)),
@@ -357,12 +357,12 @@ fn describe(
 
 /// Describes the request of an operator. If the server refuses it, the event has the reason.
 fn asked(at: u64, id: NodeId, request: &str, section: &str, answer: Option<Answer>) -> Event {
-    let (verb, because) = match answer {
-        Some(Answer::Refused(refusal)) => ("refuses to", format!("{refusal} ({section})")),
-        Some(Answer::NotLeader { .. }) => ("refuses to", format!("{id} is not the leader ({section})")),
-        _ => ("is asked to", format!("an operator asked for it ({section})")),
+    let (kind, verb, because) = match answer {
+        Some(Answer::Refused(refusal)) => (Kind::Refusal, "refuses to", refusal.to_string()),
+        Some(Answer::NotLeader { .. }) => (Kind::Client, "refuses to", format!("{id} is not the leader")),
+        _ => (Kind::Client, "is asked to", "an operator asked for it".to_string()),
     };
-    event(at, id, Kind::Client, format!("{id} {verb} {request}"), vec![because])
+    event(at, id, kind, format!("{id} {verb} {request}"), vec![format!("{because} ({section})")])
 }
 
 /// Returns the text for an entry, such as `: x=1 (index 5, term 2)`. Only the index and term are shown for no-ops, new
@@ -411,7 +411,7 @@ fn make_readable(state: &mut ServerState) {
 }
 
 /// Replaces encoded commands by text in events that the model produced from the servers of a real run.
-pub fn make_story_readable(stream: &mut stream::Stream) {
+pub fn make_story_readable(stream: &mut Stream) {
     stream.initial.values_mut().for_each(make_readable);
     for event in &mut stream.events {
         event.after.values_mut().for_each(make_readable);

@@ -4,18 +4,17 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use raftlab_check::commands::explore::{self, Explorer, Limits};
+use raftlab_checker::explain;
 use raftlab_checker::gallery::{self, Counterexample};
-use raftlab_checker::render::{Headline, Options, events};
 use raftlab_checker::search::{Plan, search};
 use raftlab_checker::story::Story;
-use raftlab_checker::stream::{self, Badge, Stream};
+use raftlab_checker::stream;
 use raftlab_checker::trace::Trace;
 use raftlab_core::Features;
 use raftlab_judge::journals::{self, make_story_readable};
 use raftlab_model::{Action, Bounds, Event, Server, Setup, at, label, node};
 use raftlab_units::Failure;
-use raftlab_units::suggest::unknown;
-use raftlab_viewer::Verdict;
+use raftlab_viewer::stream::{Message, Stream};
 use serde::Serialize;
 
 use super::Refused;
@@ -89,7 +88,7 @@ pub fn counterexample(name: &str) -> Result<SearchResult, Refused> {
     let counterexample = named(name)?;
     let invalid = |error| Failure::internal(format!("{name}.trace: {error}"));
     let trace = Trace::parse(counterexample.trace).map_err(invalid)?;
-    Ok(found(counterexample, counterexample.setup(), &trace.replay().map_err(invalid)?, &trace.why))
+    Ok(found(counterexample, counterexample.setup(), &trace.replay().map_err(invalid)?))
 }
 
 /// Searches for a violation without this rule, from the state of the servers at the end of a scenario. Messages on
@@ -116,8 +115,8 @@ pub fn from(scenario: &str, rule: &str) -> Result<SearchResult, Refused> {
     let outcome = search(counterexample.name, setup.clone(), &plan, &|_| ());
     let outcome = outcome.map_err(|error| Refused::new(error.to_string()))?;
     let seconds = began.elapsed().as_secs_f64();
-    let result = match (&outcome.violation, outcome.limit) {
-        (Some(violation), _) => found(counterexample, setup, &violation.story, &violation.why),
+    let result = match (&outcome.violation, outcome.report.limit) {
+        (Some(violation), _) => found(counterexample, setup, &violation.story),
         (None, None) => in_new_cluster(&format!(
             "“{}” holds in every state within these limits",
             counterexample.property
@@ -126,7 +125,7 @@ pub fn from(scenario: &str, rule: &str) -> Result<SearchResult, Refused> {
             in_new_cluster("the search from this cluster reached its limit of time or memory")?
         }
     };
-    Ok(SearchResult { states: outcome.progress.states, seconds, ..result })
+    Ok(SearchResult { states: outcome.report.progress.states, seconds, ..result })
 }
 
 /// Takes the steps of `path`, a URL path of stateright's Explorer, from the same initial state as [`explorer`].
@@ -147,18 +146,17 @@ pub fn follow(scenario: &str, rule: &str, path: &str) -> Result<Execution, Refus
         }
     }
     let next = model.successors(story.last()).iter().map(|(action, _)| describe(action)).collect();
-    let why = counterexample.property().holds(&story.last().servers()).err();
-    Ok(Execution { stream: stream(counterexample, &story, why.as_deref()), next })
+    Ok(Execution { stream: stream(counterexample, &story), next })
 }
 
 /// Returns the server of a step, and a description.
 fn describe(action: &Action) -> (String, String) {
     match (action, at(action)) {
         (_, Some((id, Event::Deliver { from, message }))) => {
-            let stream::Message { kind, label, .. } = stream::message(0, from, id, &message);
+            let Message { kind, label, .. } = stream::message(0, from, id, &message);
             (id.to_string(), format!("{id} receives {kind} from {from}: {label}"))
         }
-        (_, Some((id, event))) => (id.to_string(), stream::describe(id, &event).1),
+        (_, Some((id, event))) => (id.to_string(), explain::describe(id, &event).1),
         (Action::Drop(lost), None) => (node(lost.dst).to_string(), label(action)),
         (_, None) => (String::new(), label(action)),
     }
@@ -201,36 +199,19 @@ fn bounds(setup: &Setup, servers: &[Server]) -> Bounds {
 }
 
 fn named(name: &str) -> Result<&'static Counterexample, Refused> {
-    let known: Vec<_> = gallery::all().map(|own| own.name).collect();
-    gallery::named(name).ok_or_else(|| Refused::new(unknown("rule", name, known)))
+    gallery::find(name).map_err(|failure| Refused::new(failure.message))
 }
 
 /// Describes an execution that ends with a violation.
-fn found(counterexample: &Counterexample, setup: Setup, story: &Story, why: &str) -> SearchResult {
+fn found(counterexample: &Counterexample, setup: Setup, story: &Story) -> SearchResult {
     let text = format!("“{}” is violated after {} steps", counterexample.property, story.steps.len());
-    let labels: Vec<_> = story.steps.iter().map(|step| label(&step.action)).collect();
-    let path =
-        explore::path(&explore::model(setup), &labels.iter().map(String::as_str).collect::<Vec<_>>()).ok();
-    SearchResult { states: 0, seconds: 0.0, text, stream: stream(counterexample, story, Some(why)), path }
+    let path = explore::path(&explore::model(setup), story.steps.iter().map(|step| step.label.clone())).ok();
+    SearchResult { states: 0, seconds: 0.0, text, stream: stream(counterexample, story), path }
 }
 
-/// Returns the events of an execution. `why` describes the violation in its last state, if there is one.
-fn stream(counterexample: &Counterexample, story: &Story, why: Option<&str>) -> Stream {
-    let property = counterexample.property;
-    let rule = format!("Disabled rule ({}): {}", counterexample.section, counterexample.statement);
-    let result = match why {
-        Some(_) => format!("Without it, “{property}” is violated after {} steps.", story.steps.len()),
-        None => format!("“{property}” still holds."),
-    };
-    let headline = Headline {
-        verdict: why.map(|_| Badge { name: Verdict::Violated, text: property.into() }),
-        summary: vec![counterexample.title.into(), rule, result],
-        property: property.into(),
-        details: Vec::new(),
-    };
-    let why = why.map_or(String::new(), |why| counterexample.ending(why));
-    let options = Options { title: counterexample.title.into(), why, headline, ..Options::default() };
-    let mut stream = events::stream(story, &options);
+/// Returns the events of an execution.
+fn stream(counterexample: &Counterexample, story: &Story) -> Stream {
+    let mut stream = counterexample.stream(story);
     make_story_readable(&mut stream);
     stream
 }

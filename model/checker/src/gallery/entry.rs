@@ -5,7 +5,7 @@ use raftlab_model::{HostBug, Weakening};
 use raftlab_units::suggest::unknown;
 
 use super::Counterexample;
-use crate::trace::{Header, TraceError, columns};
+use crate::trace::{Trace, TraceError, columns};
 
 /// Keys that the header of an entry can have.
 const KEYS: [&str; 12] = [
@@ -53,8 +53,9 @@ impl Counterexample {
     ///
     /// Fails if a fact is unknown, repeated, missing or invalid.
     pub fn parse(name: &'static str, trace: &'static str) -> Result<Counterexample, TraceError> {
-        let header = Header::parse(trace)?;
-        check_facts(&header)?;
+        // Entries live as long as the program.
+        let header: &'static Trace = Box::leak(Box::new(Trace::parse_header(trace)?));
+        check_facts(header)?;
         let (rule, meaning) = columns(header.required("rule")?);
         if rule != name {
             return Err(header.error("rule", format!("`{rule}` differs from the name of the file")));
@@ -73,7 +74,7 @@ impl Counterexample {
             weakening,
             section,
             statement,
-            title: header.title,
+            title: &header.title,
             next: header.fact("next").unwrap_or_default(),
             property: violated.name,
             bounds: header.bounds()?,
@@ -86,18 +87,18 @@ impl Counterexample {
 }
 
 /// Checks that all keys are known, and that only `seen in` is repeated. Every entry links to at least one report.
-fn check_facts(header: &Header) -> Result<(), TraceError> {
-    for (at, &(key, value)) in header.facts.iter().enumerate() {
-        let reason = match key {
+fn check_facts(header: &Trace) -> Result<(), TraceError> {
+    for (at, (key, value)) in header.facts.iter().enumerate() {
+        let reason = match key.as_str() {
             "seen in" if !columns(value).1.is_empty() => continue,
             "seen in" => "expected a name, two spaces and a link".to_string(),
-            _ if !KEYS.contains(&key) => unknown("key", key, KEYS),
-            _ if header.facts[..at].iter().any(|(earlier, _)| *earlier == key) => {
+            _ if !KEYS.contains(&key.as_str()) => unknown("key", key, KEYS),
+            _ if header.facts[..at].iter().any(|(earlier, _)| earlier == key) => {
                 format!("the fact `{key}` is repeated")
             }
             _ => continue,
         };
-        return Err(TraceError::new(Header::line(at), reason));
+        return Err(TraceError::new(at + 2, reason));
     }
     header.required("seen in").map(drop)
 }

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use super::{Counterexample, UNREACHABLE};
-use crate::trace::{Header, columns};
+use crate::trace::{Trace, columns};
 
 const HEAD: &str = "\
 # Counterexamples
@@ -26,11 +26,9 @@ exceed *rule on*: if a disabled rule can give old messages an effect again, the 
 ";
 
 /// Returns the index as Markdown. The traces in `updated` replace the embedded ones of the same rules.
-pub fn index(updated: &[&str]) -> String {
-    let updated: Vec<_> = updated.iter().filter_map(|trace| Header::parse(trace).ok()).collect();
+pub fn index(updated: &[Trace]) -> String {
     let newest = |entry: &'static Counterexample| {
-        let is_same = |header: &&Header| header.fact("bug") == Some(entry.bug);
-        (entry, updated.iter().find(is_same).unwrap_or(&entry.header))
+        (entry, updated.iter().find(|trace| trace.name("rule") == entry.name).unwrap_or(entry.header))
     };
     let mut text = HEAD.to_string();
     text += "| rule | violates | steps | states | time | rule on | way | bug | seen in | a published checker needed |\n";
@@ -41,28 +39,23 @@ pub fn index(updated: &[&str]) -> String {
         let _ = writeln!(text, "- **[{name}]({name}.trace)** {title} *{section}: {statement}*");
     }
     let _ = writeln!(text, "\n## Known bugs without a trace\n");
-    for row in UNREACHABLE {
-        let _ = writeln!(text, "- `{}`: {}", row.bug, row.reason);
+    for (bug, reason) in UNREACHABLE {
+        let _ = writeln!(text, "- `{bug}`: {reason}");
     }
     text
 }
 
-fn row(entry: &Counterexample, header: &Header) -> String {
+fn row(entry: &Counterexample, header: &Trace) -> String {
     let fact = |key| header.fact(key).unwrap_or_default();
     let part = |key, at| fact(key).split(" · ").nth(at).unwrap_or_default();
-    let Counterexample { name, property: violates, .. } = entry;
+    let Counterexample { name, property: violates, bug, .. } = entry;
     let seen = header.facts.iter().filter(|(key, _)| *key == "seen in").map(|(_, value)| columns(value));
     let seen: Vec<_> = seen.map(|(name, address)| format!("[{name}]({address})")).collect();
-    let steps = part("found", 0);
-    let steps = steps.replace(" steps", "").replace(", shortest", "");
+    let steps = part("found", 0).replace(" steps", "").replace(", shortest", "");
     let count = |key| part(key, 1).replace(" states", "").replace(" without symmetry", "");
-    let (states, whole) = (count("found"), count("rule on"));
+    let (states, whole, time) = (count("found"), count("rule on"), part("found", 2));
+    let (way, seen, published) = (header.name("way"), seen.join(", "), fact("published"));
     format!(
-        "| [{name}]({name}.trace) | {violates} | {steps} | {states} | {} | {whole} | {} | {} | {} | {} |\n",
-        part("found", 2),
-        columns(fact("way")).0,
-        fact("bug"),
-        seen.join(", "),
-        fact("published"),
+        "| [{name}]({name}.trace) | {violates} | {steps} | {states} | {time} | {whole} | {way} | {bug} | {seen} | {published} |\n"
     )
 }

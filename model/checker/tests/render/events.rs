@@ -1,24 +1,17 @@
 //! The stream of events, and the page that plays it.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use raftlab_checker::render::events::{draw, draw_within, stream};
-use raftlab_checker::render::{Headline, Options};
+use raftlab_checker::gallery;
 use raftlab_checker::story::Story;
-use raftlab_checker::stream::{self, Event, Kind, Mark, ServerState, Stream};
+use raftlab_checker::stream::states;
 use raftlab_checker::trace::Trace;
-use raftlab_model::World;
-use raftlab_viewer::BYTES_MAX;
+use raftlab_viewer::stream::{Event, Kind, Mark, Stream};
+use raftlab_viewer::{BYTES_MAX, draw, page, page_within};
 
-use super::stories::{WIDE, broken, buffered, execute, long, short, walk};
-use super::{NASTY, deliveries, nasty, sending};
-
-fn states(world: &World) -> BTreeMap<String, ServerState> {
-    let servers = world.servers().into_iter();
-    servers.map(|server| (server.raft.id().to_string(), stream::state(server))).collect()
-}
+use super::stories::{WIDE, buffered, execute, long, short, walk};
+use super::{NASTY, deliveries, nasty, plain, sending, violated};
 
 /// Returns the stream in a page.
 fn data(page: &str) -> Stream {
@@ -42,7 +35,7 @@ fn assert_follows(stream: &Stream, story: &Story, first: usize) {
 #[test]
 fn events_follow_the_execution_and_have_reasons() {
     for story in [short(), long(), buffered(), walk(WIDE, 300, 3)] {
-        let stream = stream(&story, &nasty());
+        let stream = nasty(&story);
         assert_follows(&stream, &story, 0);
         for event in &stream.events {
             assert!(
@@ -56,7 +49,7 @@ fn events_follow_the_execution_and_have_reasons() {
 #[test]
 fn messages_arrive_from_the_events_that_sent_them() {
     for story in [short(), long(), walk(WIDE, 300, 11)] {
-        let stream = stream(&story, &nasty());
+        let stream = nasty(&story);
         for (at, from, to, message) in deliveries(&story) {
             let id = stream.events[at].delivered.expect("it is a delivery");
             let sender = &stream.events[sending(&story, at, from, to, &message)];
@@ -73,7 +66,7 @@ fn lost_messages_are_dropped() {
         "3 servers · terms <= 1 · ordered network",
         &["timeout n1", "lose n1@1 → n2 RequestVote last=0@0"],
     );
-    let stream = stream(&story, &Options::default());
+    let stream = plain(&story);
     let to = |event: &Event| event.sent.iter().map(|sent| (sent.id, sent.to.clone())).collect::<Vec<_>>();
     let lost = stream.events[1].dropped.expect("the message is lost");
     assert!(to(&stream.events[0]).contains(&(lost, "n2".to_string())));
@@ -82,15 +75,11 @@ fn lost_messages_are_dropped() {
 
 #[test]
 fn elections_commits_faults_and_violations_are_marked() {
-    let marks = |story: &Story, options: &Options| {
-        let events = stream(story, options).events;
-        events.iter().filter_map(|event| Some((event.at, event.mark?))).collect::<Vec<_>>()
-    };
+    let events = plain(&short()).events;
+    let marks: Vec<_> = events.iter().filter_map(|event| Some((event.at, event.mark?))).collect();
     let expected = [(3, Mark::Election), (6, Mark::Commit), (7, Mark::Fault)];
-    assert_eq!(marks(&short(), &Options::default()), expected);
-    let (story, why) = broken("persist-vote", 1);
-    let headline = Headline { property: "Election Safety".into(), ..Headline::default() };
-    let stream = stream(&story, &Options { why: why.clone(), headline, ..Options::default() });
+    assert_eq!(marks, expected);
+    let (stream, why) = violated("persist-vote");
     let last = stream.events.last().expect("there are events");
     let violation = last.violation.as_ref().expect("the last event violates the property");
     assert_eq!((last.mark, &violation.text), (Some(Mark::Violation), &why));
@@ -99,10 +88,8 @@ fn elections_commits_faults_and_violations_are_marked() {
 
 /// Returns the stream of a recorded counterexample.
 fn recorded(rule: &str) -> Stream {
-    let text = std::fs::read_to_string(crate::repository().join(format!("counterexamples/{rule}.trace")));
-    let trace = Trace::parse(&text.expect("there is a trace")).expect("it is valid");
-    let story = trace.replay().expect("it can be replayed");
-    stream(&story, &Options { why: trace.why, ..Options::default() })
+    let trace = Trace::parse(gallery::named(rule).expect("there is a trace").trace).expect("it is valid");
+    trace.stream(&trace.replay().expect("it can be replayed"))
 }
 
 #[test]
@@ -126,11 +113,12 @@ fn liveness_violations_describe_what_follows() {
     let violation = stream.events.last().and_then(|event| event.violation.as_ref());
     assert_eq!(violation.map(|violation| violation.text.as_str()), Some("from here on, no server leads"));
     assert!(stream.details[0].lines.len() > 5, "{:?}", stream.details);
+    assert!(draw::text(&stream, 5000).contains(&stream.details[0].lines.join(" · ")));
 }
 
 #[test]
 fn a_page_is_self_contained() {
-    let page = draw(&long(), &nasty());
+    let page = page(&nasty(&long()));
     assert_follows(&data(&page), &long(), 0);
     assert_eq!(data(&page).title, NASTY);
     let page = page.replace("http://www.w3.org/2000/svg", "");
@@ -142,9 +130,9 @@ fn a_page_is_self_contained() {
 #[test]
 fn a_long_page_omits_its_first_steps_and_says_so() {
     let story = walk(WIDE, 300, 3);
-    let whole = draw(&story, &nasty());
+    let whole = page_within(nasty(&story), BYTES_MAX);
     assert!(whole.len() < BYTES_MAX && data(&whole).notes.is_empty(), "{}", whole.len());
-    let short = draw_within(&story, &nasty(), 150_000);
+    let short = page_within(nasty(&story), 150_000);
     assert!(short.len() < 150_000, "{}", short.len());
     let stream = data(&short);
     let first = usize::try_from(stream.events[0].at).expect("it is a small number") - 1;
@@ -157,9 +145,9 @@ fn a_long_page_omits_its_first_steps_and_says_so() {
 fn a_page_of_thousands_of_steps_stays_small() {
     let story = walk(WIDE, 1600, 9);
     assert_eq!(story.steps.len(), 1600);
-    let whole = draw(&story, &nasty());
+    let whole = page_within(nasty(&story), BYTES_MAX);
     assert!(whole.len() < BYTES_MAX, "{}", whole.len());
-    let short = draw_within(&story, &nasty(), 500_000);
+    let short = page_within(nasty(&story), 500_000);
     assert!(short.len() < 500_000 && short.contains("are not shown"), "{}", short.len());
 }
 
@@ -220,7 +208,7 @@ fn a_browser_plays_the_page_without_errors() {
         return;
     };
     let story = long();
-    let page = draw(&story, &nasty());
+    let page = page(&nasty(&story));
     let page = page.replacen("<head>", &format!("<head>{WATCH}"), 1).replacen(
         "</body>",
         &format!("{PROBE}</body>"),

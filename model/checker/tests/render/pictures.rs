@@ -1,12 +1,10 @@
 //! The SVG picture.
 
-use raftlab_checker::render::{Options, svg};
-use raftlab_checker::story::Story;
-use raftlab_core::NodeId;
+use raftlab_viewer::draw::svg;
 use roxmltree::{Document, Node};
 
 use super::stories::{WIDE, buffered, long, short, walk};
-use super::{deliveries, nasty, sending};
+use super::{deliveries, nasty, plain, selected, sending};
 
 /// Returns the titles of all groups with this class.
 fn titles(drawn: &str, class: &str) -> Vec<String> {
@@ -31,7 +29,7 @@ fn number(node: &Node, name: &str) -> i32 {
 #[test]
 fn every_delivered_message_has_an_arrow() {
     for story in [short(), long(), walk(WIDE, 300, 3)] {
-        let drawn = svg::draw(&story, &nasty());
+        let drawn = svg(&nasty(&story));
         let mut expected = Vec::new();
         for (at, from, to, message) in deliveries(&story) {
             let sent = sending(&story, at, from, to, &message) + 1;
@@ -39,25 +37,25 @@ fn every_delivered_message_has_an_arrow() {
             let message = format!("{from}@{term} → {to} {}", message.body);
             expected.push(format!("{message}, sent at step {sent}, delivered at step {}", at + 1));
         }
-        let mut arrows = titles(&drawn, "rl-delivered");
+        let mut arrows = titles(&drawn, "delivered");
         arrows.sort();
         expected.sort();
         assert_eq!(arrows, expected);
         let sent: usize = story.steps.iter().map(|step| step.done.sent.len()).sum();
-        let lost = titles(&drawn, "rl-lost");
+        let lost = titles(&drawn, "lost");
         assert!(lost.len() <= sent && lost.iter().all(|title| title.ends_with("never delivered here")));
     }
 }
 
 #[test]
 fn arrows_end_at_the_events_of_their_steps() {
-    let drawn = svg::draw(&short(), &Options::default());
+    let drawn = svg(&plain(&short()));
     let document = Document::parse(&drawn).expect("a picture is well-formed XML");
-    let events: Vec<_> = document.descendants().filter(|node| has_class(node, "rl-event")).collect();
+    let events: Vec<_> = document.descendants().filter(|node| node.has_tag_name("circle")).collect();
     let at = |x: i32, y: i32| {
         events.iter().any(|event| (number(event, "cx") - x).abs() <= 8 && number(event, "cy") == y)
     };
-    let arrows: Vec<_> = document.descendants().filter(|node| has_class(node, "rl-delivered")).collect();
+    let arrows: Vec<_> = document.descendants().filter(|node| has_class(node, "delivered")).collect();
     assert_eq!(arrows.len(), 5);
     for arrow in arrows {
         let line = arrow.children().find(|child| child.has_tag_name("line")).expect("an arrow has a line");
@@ -69,7 +67,7 @@ fn arrows_end_at_the_events_of_their_steps() {
 #[test]
 fn everything_is_inside_the_picture() {
     for story in [short(), long(), walk(WIDE, 300, 5)] {
-        let drawn = svg::draw(&story, &nasty());
+        let drawn = svg(&nasty(&story));
         let document = Document::parse(&drawn).expect("a picture is well-formed XML");
         let (width, height) =
             (number(&document.root_element(), "width"), number(&document.root_element(), "height"));
@@ -85,55 +83,58 @@ fn everything_is_inside_the_picture() {
     }
 }
 
+/// Returns the title of each entry's box, and the value of one of its attributes.
+fn boxes(drawn: &str, attribute: &str) -> Vec<(String, Option<String>)> {
+    let document = Document::parse(drawn).expect("a picture is well-formed XML");
+    let entries = document.descendants().filter(|node| has_class(node, "entry"));
+    let slots = entries.filter_map(|entry| entry.children().find(|child| child.has_tag_name("rect")));
+    titles(drawn, "entry")
+        .into_iter()
+        .zip(slots.map(|slot| slot.attribute(attribute).map(String::from)))
+        .collect()
+}
+
 #[test]
 fn committed_entries_have_a_thick_border() {
-    let boxes = |story: &Story| {
-        let drawn = svg::draw(story, &Options::default());
-        let document = Document::parse(&drawn).expect("a picture is well-formed XML");
-        let titles = document.descendants().filter(|node| node.has_tag_name("title"));
-        let boxed = titles
-            .filter(|title| title.next_sibling_element().is_some_and(|next| has_class(&next, "rl-slot")));
-        let read = |title: Node| {
-            let border = title.next_sibling_element().and_then(|next| next.attribute("stroke-width"));
-            (title.text().unwrap_or_default().to_string(), border.unwrap_or_default().to_string())
-        };
-        boxed.map(read).collect::<Vec<_>>()
-    };
-    let drawn = boxes(&short());
-    assert!(drawn.contains(&("1@1, on disk, committed".into(), "2.5".into())), "{drawn:?}");
-    assert!(drawn.contains(&("2@1=a1, on disk".into(), "1".into())), "{drawn:?}");
+    let drawn = boxes(&svg(&plain(&short())), "stroke-width");
+    assert!(drawn.contains(&("1@1, on disk, committed".into(), Some("2.5".into()))), "{drawn:?}");
+    assert!(drawn.contains(&("2@1=a1, on disk".into(), Some("1".into()))), "{drawn:?}");
 }
 
 #[test]
 fn entries_that_are_not_on_disk_have_a_dashed_border() {
-    let drawn = svg::draw(&buffered(), &Options::default());
+    let drawn = svg(&plain(&buffered()));
     assert!(drawn.contains("1 not synced") && drawn.contains("2@1=a1, not on disk"));
-    let document = Document::parse(&drawn).expect("a picture is well-formed XML");
-    let slots = document.descendants().filter(|node| node.has_tag_name("rect") && has_class(node, "rl-slot"));
-    let boxed =
-        slots.filter(|slot| slot.prev_sibling_element().is_some_and(|title| title.has_tag_name("title")));
-    for slot in boxed {
-        let title = slot.prev_sibling_element().and_then(|title| title.text()).unwrap_or_default();
-        assert_eq!(slot.attribute("stroke-dasharray").is_some(), title.contains("not on disk"), "{title}");
+    for (title, dash) in boxes(&drawn, "stroke-dasharray") {
+        assert_eq!(dash.is_some(), title.contains("not on disk"), "{title}");
     }
 }
 
 #[test]
 fn crashes_violations_and_truncated_entries_are_marked() {
-    let drawn = svg::draw(&long(), &nasty());
+    let drawn = svg(&nasty(&long()));
     assert_eq!(drawn.matches(">✗<").count(), 2, "two crashes");
     assert_eq!(drawn.matches(">✗ <").count(), 1, "one violation");
     assert!(drawn.contains("dropped 1@1 to 3@1"));
-    let cut = svg::draw(&long(), &Options { to: Some(5), ..nasty() });
-    assert!(!cut.contains("rl-violation"), "only the last state has the violation");
+    let cut = svg(&selected(nasty(&long()), Some(5), &[], &[]));
+    assert!(
+        !cut.contains("violation") && drawn.contains("violation"),
+        "only the last state has the violation"
+    );
 }
 
 #[test]
 fn lanes_and_kinds_of_message_can_be_hidden() {
-    let hidden = svg::draw(&long(), &Options { hide: vec![NodeId(3)], ..Options::default() });
-    assert!(!hidden.contains(r#"data-server="n3""#) && !hidden.contains(r#"data-from="n3""#));
-    let only = svg::draw(&long(), &Options { only: vec!["VoteReply".into()], ..Options::default() });
-    let arrows = titles(&only, "rl-delivered");
+    let hidden = svg(&selected(plain(&long()), None, &["n3"], &[]));
+    assert_eq!(titles(&hidden, "lane"), ["n1", "n2"]);
+    assert!(
+        titles(&hidden, "delivered")
+            .iter()
+            .chain(&titles(&hidden, "lost"))
+            .all(|title| !title.contains("n3"))
+    );
+    let only = svg(&selected(plain(&long()), None, &[], &["VoteReply"]));
+    let arrows = titles(&only, "delivered");
     assert_eq!(arrows.len(), 3);
     assert!(arrows.iter().all(|title| title.contains("VoteReply")), "{arrows:?}");
 }

@@ -89,7 +89,14 @@ impl<'a> Layout<'a> {
         let top = legend + 48;
         let notes = initial(stream).into_iter().enumerate().map(|(lane, server)| {
             let (is_left, log) = (lane == 0 && count > 1, Some(server).filter(|_| !server.log.is_empty()));
-            Note { lane, is_left, y: top + 12, lines: vec![standing(server, &stream.servers[lane])], dropped: None, log }
+            Note {
+                lane,
+                is_left,
+                y: top + 12,
+                lines: vec![standing(server, &stream.servers[lane])],
+                dropped: None,
+                log,
+            }
         });
         let notes: Vec<_> = notes.collect();
         let bottom = notes.iter().map(Note::bottom).fold(top + 16, i32::max) + 8;
@@ -111,8 +118,10 @@ impl<'a> Layout<'a> {
     fn add_row(&mut self, frame: Frame<'a>, note: Option<Note<'a>>, delivered: &BTreeSet<u64>) {
         let (event, top, y) = (frame.event, self.bottom, self.bottom + 16);
         let label = wrap(frame.label(), LABEL_CHARS);
-        let reasons: Vec<_> = event.decisions.iter().flat_map(|reason| wrap(reason, LABEL_CHARS - 2)).collect();
-        let side = |server: &str| usize::from(self.x_of(server) < frame.lane.map_or(0, |lane| self.lanes[lane]));
+        let reasons: Vec<_> =
+            event.decisions.iter().flat_map(|reason| wrap(reason, LABEL_CHARS - 2)).collect();
+        let side =
+            |server: &str| usize::from(self.x_of(server) < frame.lane.map_or(0, |lane| self.lanes[lane]));
         let (mut leaving, mut lost) = ([0; 2], [Vec::new(), Vec::new()]);
         for message in &event.sent {
             if delivered.contains(&message.id) {
@@ -121,7 +130,8 @@ impl<'a> Layout<'a> {
                 lost[side(&message.to)].push(message);
             }
         }
-        let arrival = event.delivered.and_then(|id| self.messages.get(&id)).map(|(_, message)| side(&message.from));
+        let arrival =
+            event.delivered.and_then(|id| self.messages.get(&id)).map(|(_, message)| side(&message.from));
         let text_height = LEADING * px(label.len() - 1 + reasons.len()) + 10;
         self.bottom = y + text_height.max(stub_depth(lost[0].len().max(lost[1].len())) + 6);
         if let Some(mut note) = note {
@@ -156,11 +166,14 @@ impl<'a> Note<'a> {
         let dropped = match was.log.iter().filter(|entry| !is_kept(entry)).collect::<Vec<_>>()[..] {
             [] => None,
             [only] => Some(format!("dropped {only}")),
-            [first, .., last] => Some(format!("dropped {}@{} to {}@{}", first.index, first.term, last.index, last.term)),
+            [first, .., last] => {
+                Some(format!("dropped {}@{} to {}@{}", first.index, first.term, last.index, last.term))
+            }
         };
         let has_changed = crashes || (&was.log, was.commit) != (&is.log, is.commit);
         let log = (has_changed && !is.log.is_empty()).then_some(is);
-        let note = Note { lane, lines: lines.into_iter().flatten().collect(), dropped, log, ..Note::default() };
+        let note =
+            Note { lane, lines: lines.into_iter().flatten().collect(), dropped, log, ..Note::default() };
         (note.width() > 0).then_some(note)
     }
 
@@ -182,7 +195,12 @@ impl<'a> Note<'a> {
 /// Describes role, term and vote of the server `name`: `candidate @1`, `follower @1 vote=n2`.
 fn standing(server: &ServerState, name: &str) -> String {
     let vote = server.vote.as_ref().filter(|vote| *vote != name);
-    format!("{} @{}{}", server.role.name(), server.term, vote.map_or(String::new(), |vote| format!(" vote={vote}")))
+    format!(
+        "{} @{}{}",
+        server.role.name(),
+        server.term,
+        vote.map_or(String::new(), |vote| format!(" vote={vote}"))
+    )
 }
 
 /// Returns the vertical distance from an event to the tip of an undelivered message's short arrow. `place` is 1 for the

@@ -28,13 +28,18 @@ pub fn mermaid(stream: &Stream) -> String {
             lines.push(format!("  {from}{arrow}{to}: {step} · {lost}@{term} {}", escape(text)));
         } else if let Some(lane) = frame.lane {
             let crashed = frame.crashes(lane).then(|| format!("✗ {label} ({})", survived(frame.after[lane])));
-            lines.push(note(&stream.servers[lane], &format!("{step} · {}", crashed.as_deref().unwrap_or(label))));
+            lines.push(note(
+                &stream.servers[lane],
+                &format!("{step} · {}", crashed.as_deref().unwrap_or(label)),
+            ));
         }
         for (lane, server) in stream.servers.iter().enumerate() {
             lines.extend(changes(frame.before[lane], frame.after[lane]).map(|text| note(server, &text)));
         }
     }
-    if let (Some(ending), Some(first), Some(last)) = (ending(stream), stream.servers.first(), stream.servers.last()) {
+    if let (Some(ending), Some(first), Some(last)) =
+        (ending(stream), stream.servers.first(), stream.servers.last())
+    {
         let over = if first == last { first.clone() } else { format!("{first},{last}") };
         lines.push(note(&over, &format!("✗ {ending}")));
     }

@@ -9,9 +9,11 @@
 //! hand, so that the same execution always gives the same bytes.
 
 use std::collections::BTreeSet;
+use std::fmt::Write as _;
 
 use super::layout::{
-    BESIDE, LABEL, LEADING, Layout, MARGIN, Note, Row, SLOT, SLOT_PITCH, SLOTS_MAX, chars_in, px, stub_depth, text_width,
+    BESIDE, LABEL, LEADING, Layout, MARGIN, Note, Row, SLOT, SLOT_PITCH, SLOTS_MAX, chars_in, px, stub_depth,
+    text_width,
 };
 use super::{ending, initial, wrap};
 use crate::escape;
@@ -21,7 +23,8 @@ use crate::stream::{Message, Role, ServerState, Stream};
 const LATE_ROWS: usize = 20;
 
 /// Colors of the terms, light enough for dark text. Terms 1 and 9 have the same color.
-const TERMS: [&str; 8] = ["#fde2a7", "#b9e3c6", "#bcd7f5", "#f6c1c7", "#d9c9f0", "#c5ebe9", "#f3d0b0", "#d8dfa5"];
+const TERMS: [&str; 8] =
+    ["#fde2a7", "#b9e3c6", "#bcd7f5", "#f6c1c7", "#d9c9f0", "#c5ebe9", "#f3d0b0", "#d8dfa5"];
 
 const FONT: &str = r##"font-family="ui-monospace, Menlo, Consolas, 'DejaVu Sans Mono', monospace" font-size="11" fill="#1b1f24""##;
 const FAINT: &str = r##"fill="#7a828c""##;
@@ -38,7 +41,8 @@ type Point = (i32, i32);
 pub fn svg(stream: &Stream) -> String {
     let layout = &Layout::new(stream);
     let Layout { width, bottom, .. } = *layout;
-    let mut body = lines((MARGIN, MARGIN + 12), 20, &[BOLD, r#"font-size="15""#], &layout.title) + &legend(layout);
+    let mut body =
+        lines((MARGIN, MARGIN + 12), 20, &[BOLD, r#"font-size="15""#], &layout.title) + &legend(layout);
     body.extend(layout.rows.iter().map(|row| gutter(layout, row)));
     body.extend((0..layout.lanes.len()).map(|lane| bar(layout, lane)));
     // Stubs are drawn first, because the labels of arrows are more important.
@@ -51,7 +55,11 @@ pub fn svg(stream: &Stream) -> String {
         let ending = wrap(&ending, chars_in(width - 4 * MARGIN, 13));
         let size = (width - 2 * MARGIN, 18 * px(ending.len()) + 14);
         let style = [RED, BOLD, r#"font-size="12""#];
-        body += &rect((MARGIN, bottom + 14), size, r##"class="violation" rx="4" fill="#fdecea" stroke="#b3261e""##);
+        body += &rect(
+            (MARGIN, bottom + 14),
+            size,
+            r##"class="violation" rx="4" fill="#fdecea" stroke="#b3261e""##,
+        );
         body += &text((MARGIN + 12, bottom + 34), &style, "✗ ");
         body += &lines((MARGIN + 30, bottom + 34), 18, &style, &ending);
         height += size.1 + 14;
@@ -66,7 +74,9 @@ fn legend(layout: &Layout) -> String {
     let mut items = roles.map(|role| (role_paint(role), role.name().to_string())).to_vec();
     let logs = layout.notes.iter().filter_map(|note| note.log).flat_map(|server| &server.log);
     let terms: BTreeSet<_> = logs.map(|entry| entry.term).collect();
-    items.extend(terms.iter().take(8).map(|term| (slot_paint(Some(*term), false, true), format!("term {term}"))));
+    items.extend(
+        terms.iter().take(8).map(|term| (slot_paint(Some(*term), false, true), format!("term {term}"))),
+    );
     if !terms.is_empty() {
         items.push((slot_paint(None, true, true), "committed".to_string()));
         items.push((slot_paint(None, false, false), "not on its disk".to_string()));
@@ -86,11 +96,13 @@ fn gutter(layout: &Layout, Row { frame, top, y, bottom, label, reasons, .. }: &R
         drawn += &rect((0, *top), (layout.width, bottom - top), r##"fill="#f6f7f9""##);
     }
     if let Some(lane) = frame.lane {
-        drawn += &line((LABEL + text_width(&label[0]) + 8, *y), (layout.lanes[lane], *y), r##"stroke="#e3e6ea""##);
+        drawn +=
+            &line((LABEL + text_width(&label[0]) + 8, *y), (layout.lanes[lane], *y), r##"stroke="#e3e6ea""##);
     }
     drawn += &text((LABEL - 10, y + 4), &[FAINT, END], &frame.event.at.to_string());
     drawn += &lines((LABEL, y + 4), LEADING, &[], label);
-    drawn + &lines((LABEL + 12, y + 4 + LEADING * px(label.len())), LEADING, &[r##"fill="#8a5a00""##], reasons)
+    drawn
+        + &lines((LABEL + 12, y + 4 + LEADING * px(label.len())), LEADING, &[r##"fill="#8a5a00""##], reasons)
 }
 
 /// Draws a lane, in the colors of the server's roles. Each new role is drawn over the rest of the lane.
@@ -114,7 +126,11 @@ fn stubs(layout: &Layout, row: &Row) -> String {
         let paint = format!(r#"stroke="{}" stroke-opacity="0.6""#, color(message));
         let drawn = line((x + 5 * side, row.y), end, &paint)
             + &text((end.0 + 2 * side, end.1 + 4), &[FAINT, HALO, anchor], &label);
-        group("lost", &format!("{message}, sent at step {}, never delivered here", row.frame.event.at), &drawn)
+        group(
+            "lost",
+            &format!("{message}, sent at step {}, never delivered here", row.frame.event.at),
+            &drawn,
+        )
     };
     row.lost.iter().flat_map(|side| side.iter().enumerate().map(stub)).collect()
 }
@@ -141,7 +157,7 @@ fn arrow(layout: &Layout, at: usize) -> Option<String> {
     let turn = (f64::from(head.1 - tail.1) / f64::from(head.0 - tail.0)).atan().to_degrees();
     let ((x, y), back) = (head, head.0 - 9 * side);
     let turned = format!(r#"fill="{color}" transform="rotate({turn:.1} {x} {y})""#);
-    drawn += &format!("<polygon points=\"{x},{y} {back},{} {back},{}\" {turned}/>\n", y - 4, y + 4);
+    let _ = writeln!(drawn, r#"<polygon points="{x},{y} {back},{} {back},{}" {turned}/>"#, y - 4, y + 4);
     drawn += &text((x - 14 * side, y - 4), &[&turned, HALO, if side > 0 { END } else { "" }], &label);
     let sent = sender.map_or(String::new(), |sender| format!(", sent at step {}", sender.at));
     Some(group("delivered", &format!("{message}{sent}, delivered at step {}", frame.event.at), &drawn))

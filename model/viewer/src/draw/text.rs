@@ -28,14 +28,15 @@ pub fn text(stream: &Stream, width: usize) -> String {
     let start = Row { step: 0, event: "start", cells, because: &[] };
     let rows: Vec<_> = [start].into_iter().chain(frames.iter().map(Row::new)).collect();
 
-    let widest = |lane: usize| rows.iter().filter_map(|row| Some(row.cells[lane].as_ref()?.chars().count())).max();
-    let lanes: Vec<_> = (0..stream.servers.len()).map(|lane| widest(lane).unwrap_or(0)).collect();
-    let rest = STEP + lanes.iter().map(|lane| lane + 2).sum::<usize>();
+    let longest_cell =
+        |lane: usize| rows.iter().filter_map(|row| Some(row.cells[lane].as_ref()?.chars().count())).max();
+    let widths: Vec<_> = (0..stream.servers.len()).map(|lane| longest_cell(lane).unwrap_or(0)).collect();
+    let rest = STEP + widths.iter().map(|width| width + 2).sum::<usize>();
     let longest = rows.iter().map(|row| row.event.chars().count()).max().unwrap_or(0);
     let event_width = longest.min(width.saturating_sub(rest).max(EVENT_MIN));
     let has_columns = rest + event_width <= width;
     let columns = |event: &str, cells: Vec<&str>| -> String {
-        let cells = cells.iter().zip(&lanes).map(|(cell, width)| format!("  {cell:width$}"));
+        let cells = cells.iter().zip(&widths).map(|(cell, width)| format!("  {cell:width$}"));
         [format!("{event:event_width$}")].into_iter().chain(cells.filter(|_| has_columns)).collect()
     };
 
@@ -50,7 +51,9 @@ pub fn text(stream: &Stream, width: usize) -> String {
         lines.extend(hanging(&format!("{step:>4}   "), event));
         if !has_columns {
             let changed = stream.servers.iter().zip(cells);
-            lines.extend(changed.filter_map(|(name, cell)| Some(format!("         {name}  {}", cell.as_ref()?))));
+            lines.extend(
+                changed.filter_map(|(name, cell)| Some(format!("         {name}  {}", cell.as_ref()?))),
+            );
         }
         for reason in *because {
             lines.extend(hanging("         because ", wrap(reason, width.saturating_sub(STEP + 10))));
@@ -69,7 +72,12 @@ impl<'a> Row<'a> {
             let crashed = frame.crashes(lane).then(|| format!("✗ {}", survived(after)));
             crashed.or(Some(cell(after)).filter(|now| *now != cell(before)))
         });
-        Row { step: frame.event.at, event: frame.label(), cells: cells.collect(), because: &frame.event.because }
+        Row {
+            step: frame.event.at,
+            event: frame.label(),
+            cells: cells.collect(),
+            because: &frame.event.because,
+        }
     }
 }
 
@@ -89,5 +97,8 @@ fn cell(server: &ServerState) -> String {
 /// Puts `head` before the first line, and indents the others as far.
 fn hanging(head: &str, lines: Vec<String>) -> impl Iterator<Item = String> {
     let width = head.chars().count();
-    lines.into_iter().enumerate().map(move |(at, line)| format!("{:width$}{line}", if at == 0 { head } else { "" }))
+    lines
+        .into_iter()
+        .enumerate()
+        .map(move |(at, line)| format!("{:width$}{line}", if at == 0 { head } else { "" }))
 }

@@ -5,19 +5,21 @@
 use std::collections::BTreeMap;
 use std::net::{SocketAddr, TcpListener};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
+use raftlab_checker::story::Story;
 use raftlab_explorer::{Limit, Progress, explore};
-use raftlab_model::{RaftModel, label};
+use raftlab_model::{Property, RaftModel, label};
 use raftlab_units::Failure;
 use raftlab_units::untrusted::foreign;
+use raftlab_viewer::draw;
 use serde::Serialize;
 use serde_json::{Value, json};
 use stateright::{Expectation, Model};
 use tiny_http::{Method, Request, Response, Server};
 
-use super::{PICTURES, page};
+use super::page;
 
 /// An Explorer that has its port.
 pub struct Explorer {
@@ -99,15 +101,15 @@ impl Explorer {
                     _ if self.is_foreign(&request) => {
                         (403, "use the address that the Explorer printed".to_string())
                     }
-                    (Method::Get, "/.status") => (200, json!(*lock(status)).to_string()),
+                    (Method::Get, "/.status") => (200, json!(*status.lock()).to_string()),
                     (Method::Post, "/.runtocompletion") => {
-                        if !std::mem::replace(&mut lock(status).is_searching, true) {
+                        if !std::mem::replace(&mut status.lock().is_searching, true) {
                             scope.spawn(move || search(model, limits, is_closed, status));
                         }
                         (200, String::new())
                     }
                     (_, url) => {
-                        let properties = json!(lock(status).properties);
+                        let properties = json!(status.lock().properties);
                         let steps =
                             url.strip_prefix("/.states").and_then(|path| steps(model, path, &properties));
                         let body =
@@ -123,49 +125,49 @@ impl Explorer {
 
     fn is_foreign(&self, request: &Request) -> bool {
         let header = |name: &str| {
-            let header = request
-                .headers()
-                .iter()
-                .find(|header| header.field.as_str().as_str().eq_ignore_ascii_case(name));
-            header.map(|header| header.value.as_str())
+            request.headers().iter().find(|header| header.field.as_str().as_str().eq_ignore_ascii_case(name))
         };
         // The web lab opens the page from another port. The page alone reveals nothing, and starts nothing.
         let opens_page = |name: &str| request.url() == "/" && name == "sec-fetch-site";
-        foreign(|name| header(name).filter(|_| !opens_page(name)), &self.hosts).is_some()
+        foreign(
+            |name| header(name).filter(|_| !opens_page(name)).map(|header| header.value.as_str()),
+            &self.hosts,
+        )
+        .is_some()
     }
 }
 
 /// Returns the steps that are possible after a [path](super::path), or `None` if the path is not possible.
 fn steps(model: &RaftModel, path: &str, properties: &Value) -> Option<Value> {
-    let (mut world, mut taken) = (model.initial(), Vec::new());
+    let mut story = Story::at(model, model.initial());
+    let option = |place: usize, story: &Story| {
+        let mut safety = Property::all().filter(|property| !property.is_liveness());
+        let svg = draw::svg(&story.stream("", safety.find(|property| story.violation(property).is_some())));
+        json!({"actionIndex": place, "state": format!("{:#?}", story.last()), "svg": svg, "properties": properties})
+    };
     let mut places = path.split('/').filter(|place| !place.is_empty());
     // The first number is that of the initial state.
     if places.next().is_none() {
-        let (state, svg) = (format!("{world:#?}"), (PICTURES.path)(model, taken));
-        return Some(json!([{"actionIndex": 0, "state": state, "svg": svg, "properties": properties}]));
+        return Some(json!([option(0, &story)]));
     }
     for place in places {
-        let (action, next) = model.next_steps(&world).into_iter().nth(place.parse().ok()?)?;
-        taken.push(action);
-        world = next;
+        let (action, _) = model.next_steps(story.last()).into_iter().nth(place.parse().ok()?)?;
+        story.push(model, action)?;
     }
-    let steps = model.next_steps(&world).into_iter().enumerate().map(|(place, (action, next))| {
-        json!({
-            "actionIndex": place,
-            "action": label(&action),
-            "outcome": model.format_step(&world, action.clone()),
-            "state": format!("{next:#?}"),
-            "svg": (PICTURES.path)(model, [&taken[..], &[action]].concat()),
-            "properties": properties,
-        })
+    let steps = model.next_steps(story.last()).into_iter().enumerate().map(|(place, (action, _))| {
+        let mut next = story.clone();
+        let label = next.push(model, action)?.label.clone();
+        let mut step = option(place, &next);
+        (step["action"], step["outcome"]) = (label.into(), next.record(story.steps.len()).join("\n").into());
+        Some(step)
     });
-    Some(steps.collect())
+    steps.collect()
 }
 
 /// Searches until the first violation or a limit, and keeps `status` up to date.
 fn search(model: &RaftModel, limits: Limits, is_closed: &AtomicBool, status: &Mutex<Status>) {
     let show = |progress: &Progress| {
-        let mut status = lock(status);
+        let mut status = status.lock();
         (status.state_count, status.unique_state_count) = (progress.generated, progress.states);
         (status.max_depth, status.recent_path) = (progress.depth, "searching".into());
     };
@@ -173,7 +175,7 @@ fn search(model: &RaftModel, limits: Limits, is_closed: &AtomicBool, status: &Mu
     let result =
         explorer.timeout(limits.time).max_memory(limits.bytes.try_into().unwrap_or(usize::MAX)).run();
     let result = result.inspect(|report| show(&report.progress));
-    let mut status = lock(status);
+    let mut status = status.lock();
     status.is_searching = false;
     let report = match result {
         Ok(report) => report,
@@ -181,8 +183,7 @@ fn search(model: &RaftModel, limits: Limits, is_closed: &AtomicBool, status: &Mu
     };
     for (_, name, path) in &mut status.properties {
         let Some(violation) = report.discovery(name) else { continue };
-        let labels: Vec<_> = violation.path.iter().map(label).collect();
-        let found = super::path(model, &labels.iter().map(String::as_str).collect::<Vec<_>>());
+        let found = super::path(model, violation.path.iter().map(label));
         *path = found.ok().map(|found| found.trim_start_matches('/').to_string());
     }
     let is_violated = report.violations().next().is_some();
@@ -194,8 +195,4 @@ fn search(model: &RaftModel, limits: Limits, is_closed: &AtomicBool, status: &Mu
         Some(_) => "incomplete: stopped at a limit of time or memory",
     }
     .into();
-}
-
-fn lock(status: &Mutex<Status>) -> MutexGuard<'_, Status> {
-    status.lock().unwrap_or_else(PoisonError::into_inner)
 }

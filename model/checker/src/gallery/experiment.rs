@@ -1,0 +1,90 @@
+//! The experiment that shows a rule to be necessary: one search of a world without the rule, and one with it. If the
+//! property holds with the rule, the violation is caused by the missing rule, and not by the property or the model.
+
+use raftlab_model::{RaftModel, Setup};
+use raftlab_viewer::Verdict;
+
+use super::Counterexample;
+use crate::search::{SearchResult, counted};
+use crate::story::Story;
+use crate::trace::{Trace, record};
+
+/// Results of the two searches for one rule.
+pub struct Experiment<'a> {
+    /// Entry of the gallery.
+    pub entry: &'static Counterexample,
+    /// Result of the search of [`Counterexample::setup`].
+    pub without_rule: SearchResult,
+    /// Result of the search of [`Counterexample::with_rule`], which several entries can share.
+    pub with_rule: &'a SearchResult,
+}
+
+impl Experiment<'_> {
+    /// Returns the verdict. "As expected" means that the property is violated with the rule disabled, and that the same
+    /// world was explored completely with the rule enabled, without a violation.
+    pub fn verdict(&self) -> Verdict {
+        if self.with_rule.violation.is_some() {
+            Verdict::Violated
+        } else if self.with_rule.is_complete() && self.without_rule.violation.is_some() {
+            Verdict::ViolatedAsExpected
+        } else if self.with_rule.is_complete() && self.without_rule.is_complete() {
+            Verdict::Vacuous
+        } else {
+            Verdict::Incomplete
+        }
+    }
+
+    /// Returns the trace of the violation, if there is one: the header of the entry, with the results of these searches.
+    pub fn trace(&self) -> Option<Trace> {
+        let violation = self.without_rule.violation.as_ref()?;
+        let Counterexample { name, section, statement, property, header, .. } = self.entry;
+        let first = first_violated(self.entry, &violation.story)
+            .map_or(String::new(), |(name, step)| format!("  (violated first: {name}, step {step})"));
+        let updated = |(key, value): &(String, String)| match key.as_str() {
+            "rule" => Some((key.clone(), format!("{name}  {section}: {statement}"))),
+            "violates" => Some((key.clone(), format!("{property}{first}"))),
+            "found" | "rule on" => None,
+            _ => Some((key.clone(), value.clone())),
+        };
+        let mut facts: Vec<_> = header.facts.iter().filter_map(updated).collect();
+        let (steps, shortest) =
+            (record(&violation.story), if violation.shortest { ", shortest" } else { "" });
+        facts.push((
+            "found".into(),
+            format!("{} steps{shortest} · {}", steps.len(), figures(&self.without_rule)),
+        ));
+        let ending = if self.with_rule.is_complete() { EXHAUSTED } else { self.with_rule.ending() };
+        facts.push(("rule on".into(), format!("{ending} · {}", figures(self.with_rule))));
+        Some(Trace { title: header.title.clone(), facts, steps, why: violation.why.clone() })
+    }
+}
+
+/// First part of the fact `rule on` if the property holds with the rule.
+pub(super) const EXHAUSTED: &str = "exhausted, no violation";
+
+/// Formats size and time of a search as `391 states (2,311 without symmetry) · 0.04 s`.
+fn figures(SearchResult { report, .. }: &SearchResult) -> String {
+    format!(
+        "{} · {:.2} s",
+        counted(report.progress.states, report.full_states),
+        report.progress.elapsed.as_secs_f64()
+    )
+}
+
+/// Returns the first safety property that `story` violates, and the number of that step. Returns `None` if there is
+/// none, or if it is the expected one, `counterexample.property`.
+pub fn first_violated(counterexample: &Counterexample, story: &Story) -> Option<(&'static str, usize)> {
+    // `focus` limits a model to one property. Replay the same steps without it, to test all properties.
+    let model = RaftModel::new(Setup { focus: None, ..counterexample.setup() });
+    let mut watched = Story::at(&model, model.initial());
+    for (at, step) in story.steps.iter().enumerate() {
+        watched.push(&model, step.action.clone())?;
+        // Skip liveness properties: only counterexamples about liveness test them.
+        let mut judged = model.setup().judged().filter(|property| !property.is_liveness());
+        let broken = judged.find(|property| watched.violation(property).is_some());
+        if let Some(property) = broken {
+            return (property.name != counterexample.property).then_some((property.name, at + 1));
+        }
+    }
+    None
+}

@@ -77,7 +77,7 @@ pub struct Journal {
 }
 
 /// Observer that records the inputs of a core. Pass it to
-/// [`Node::recover_with_observer`](crate::node::Node::recover_with_observer).
+/// [`Node::recover`](crate::node::Node::recover).
 #[derive(Debug)]
 pub struct Recorder(Arc<Mutex<Buffer>>);
 

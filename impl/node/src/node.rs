@@ -23,6 +23,7 @@
 //! that does not know the outcome of its command sends it again, in the same session and with the same number.
 
 use std::collections::BTreeMap;
+use std::mem;
 use std::sync::Arc;
 
 use raftlab_core::{
@@ -59,6 +60,8 @@ pub struct Node {
     last_read: u64,
     snapshots: Snapshots,
     counters: Counters,
+    /// Effects of the current call, which it returns to the host.
+    output: Output,
 }
 
 /// Waiting client.
@@ -205,7 +208,7 @@ pub struct Counters {
 
 impl Node {
     /// Starts a server from the contents of its disk. `store` is the initial state of the state machine, unless the
-    /// disk contains a snapshot.
+    /// disk contains a snapshot. `observer` sees every step of the core.
     ///
     /// # Errors
     ///
@@ -216,25 +219,9 @@ impl Node {
         store: Store,
         settings: Settings,
         now: Time,
-    ) -> Result<(Node, Output), RestoreError> {
-        Node::recover_with_observer(config, durable, store, settings, now, None)
-    }
-
-    /// Starts a server with an observer of its core. See [`recover`](Node::recover).
-    ///
-    /// # Errors
-    ///
-    /// Returns the same errors as [`recover`](Node::recover).
-    pub fn recover_with_observer(
-        config: Config,
-        durable: Durable,
-        store: Store,
-        settings: Settings,
-        now: Time,
         observer: Option<Box<dyn Observer>>,
     ) -> Result<(Node, Output), RestoreError> {
-        let (replica, step_output) =
-            Replica::recover_with_observer(config, durable, settings.disk_io, observer);
+        let (replica, step_output) = Replica::recover(config, durable, settings.disk_io, observer);
         let mut node = Node {
             replica,
             store,
@@ -244,11 +231,12 @@ impl Node {
             last_read: 0,
             snapshots: Snapshots { entries: settings.snapshot_entries, in_progress: false },
             counters: Counters::default(),
+            output: Output::default(),
         };
-        let mut output = Output::default();
-        node.handle(now, step_output, &mut output)?;
+        node.handle(now, step_output)?;
         // The snapshot on its own disk was loaded, not installed.
         node.counters.snapshots_installed = 0;
+        let output = mem::take(&mut node.output);
         Ok((node, output))
     }
 
@@ -288,45 +276,18 @@ impl Node {
     ///
     /// Returns an error if a leader's snapshot does not contain a valid store. Then the leader runs another version.
     pub fn step(&mut self, now: Time, event: Event) -> Result<Output, RestoreError> {
-        let mut output = Output::default();
         match event {
-            Event::Receive { from, message } => {
-                let step_output = self.replica.step(now, Input::Receive { from, message });
-                self.handle(now, step_output, &mut output)?;
-            }
-            Event::Request(request_id, Request::GetStale(key)) => {
-                output.replies.push((request_id, self.value(&key)));
-            }
-            Event::Request(request_id, Request::Export) => {
-                output.replies.push((request_id, Reply::Store(Box::new(self.store.clone()))));
-            }
-            Event::Request(request_id, Request::Execute(_) | Request::Get(_))
-                if self.backlog() >= UNCOMMITTED_MAX =>
-            {
-                output.replies.push((request_id, Reply::Busy));
-            }
-            Event::Request(request_id, Request::Get(key)) => self.read(now, request_id, key, &mut output)?,
-            Event::Request(request_id, Request::Execute(command)) => {
-                self.ask(now, request_id, Input::Propose(command.encode()), &mut output)?;
-            }
-            Event::Request(request_id, Request::Change(change)) => {
-                self.change(now, request_id, (change, None), &mut output)?;
-            }
-            Event::Request(request_id, Request::Add(server, address)) => {
-                self.change(now, request_id, (Change::AddLearner(server), Some(address)), &mut output)?;
-            }
-            Event::Request(request_id, Request::Transfer(to)) => {
-                self.ask(now, request_id, Input::Transfer(to), &mut output)?;
-            }
+            Event::Receive { from, message } => self.step_core(now, Input::Receive { from, message })?,
+            Event::Request(id, request) => self.request(now, id, request)?,
             Event::Snapshot { through, state } => {
                 self.snapshots.in_progress = false;
                 let step_output = self.replica.step(now, Input::Compact { through, state });
                 self.counters.snapshots_taken +=
                     u64::from(matches!(step_output.answer, Some(Answer::Compacted(_))));
-                self.handle(now, step_output, &mut output)?;
+                self.handle(now, step_output)?;
             }
         }
-        Ok(output)
+        Ok(mem::take(&mut self.output))
     }
 
     /// Makes a running timer due now. Returns whether it was running.
@@ -340,13 +301,11 @@ impl Node {
     ///
     /// Returns the same errors as [`step`](Node::step).
     pub fn wake(&mut self, now: Time) -> Result<Output, RestoreError> {
-        let mut output = Output::default();
         while let Some(timer) = self.timers.pop(now, self.replica.raft().timers()) {
-            let step_output = self.replica.step(now, Input::Timeout(timer));
-            self.handle(now, step_output, &mut output)?;
+            self.step_core(now, Input::Timeout(timer))?;
         }
-        self.answer_timed_out(now, &mut output);
-        Ok(output)
+        self.answer_timed_out(now);
+        Ok(mem::take(&mut self.output))
     }
 
     /// Returns when the next timer is due on the server's clock.
@@ -366,9 +325,28 @@ impl Node {
     /// Returns the same errors as [`step`](Node::step).
     pub fn finish(&mut self, now: Time, written: Written) -> Result<Output, RestoreError> {
         let step_output = self.replica.finish(now, written);
-        let mut output = Output::default();
-        self.handle(now, step_output, &mut output)?;
-        Ok(output)
+        self.handle(now, step_output)?;
+        Ok(mem::take(&mut self.output))
+    }
+
+    fn request(&mut self, now: Time, id: RequestId, request: Request) -> Result<(), RestoreError> {
+        let reply = match request {
+            Request::GetStale(key) => self.value(&key),
+            Request::Export => Reply::Store(Box::new(self.store.clone())),
+            Request::Execute(_) | Request::Get(_) if self.backlog() >= UNCOMMITTED_MAX => Reply::Busy,
+            Request::Get(key) => return self.read(now, id, key),
+            Request::Execute(command) => return self.ask(now, id, Input::Propose(command.encode())),
+            Request::Change(change) => return self.change(now, id, change, None),
+            Request::Add(server, at) => return self.change(now, id, Change::AddLearner(server), Some(at)),
+            Request::Transfer(to) => return self.ask(now, id, Input::Transfer(to)),
+        };
+        self.output.replies.push((id, reply));
+        Ok(())
+    }
+
+    fn step_core(&mut self, now: Time, input: Input) -> Result<(), RestoreError> {
+        let step_output = self.replica.step(now, input);
+        self.handle(now, step_output)
     }
 
     /// Changes the membership. `address` belongs to the server that is added, if any. Appends nothing unless the whole
@@ -377,21 +355,18 @@ impl Node {
         &mut self,
         now: Time,
         request_id: RequestId,
-        (change, address): (Change, Option<Address>),
-        output: &mut Output,
+        change: Change,
+        address: Option<Address>,
     ) -> Result<(), RestoreError> {
         match self.prepare_change(&change, address) {
-            Ok(Some(prepared)) => {
-                let step_output = self.replica.step(now, Input::Propose(Command::Prepare(prepared).encode()));
-                self.handle(now, step_output, output)?;
-            }
+            Ok(Some(prepared)) => self.step_core(now, Input::Propose(Command::Prepare(prepared).encode()))?,
             Ok(None) => {}
             Err(refusal) => {
-                output.replies.push((request_id, refusal));
+                self.output.replies.push((request_id, refusal));
                 return Ok(());
             }
         }
-        self.ask(now, request_id, Input::Reconfigure(change), output)
+        self.ask(now, request_id, Input::Reconfigure(change))
     }
 
     /// Returns what the store must record of a change, or the reply that refuses it. Returns `None` if the core will
@@ -422,13 +397,7 @@ impl Node {
     }
 
     /// Passes a client's request to the core. Replies at once, or stores the client until its entry is applied.
-    fn ask(
-        &mut self,
-        now: Time,
-        request_id: RequestId,
-        input: Input,
-        output: &mut Output,
-    ) -> Result<(), RestoreError> {
+    fn ask(&mut self, now: Time, request_id: RequestId, input: Input) -> Result<(), RestoreError> {
         let step_output = self.replica.step(now, input);
         let reply = match step_output.answer {
             Some(Answer::Proposed(id)) => {
@@ -442,57 +411,48 @@ impl Node {
             Some(Answer::Refused(refusal)) => Some(Reply::Refused(refusal)),
             Some(Answer::Reading | Answer::Compacted(_) | Answer::NotCompacted { .. }) | None => None,
         };
-        output.replies.extend(reply.map(|reply| (request_id, reply)));
-        self.handle(now, step_output, output)
+        self.output.replies.extend(reply.map(|reply| (request_id, reply)));
+        self.handle(now, step_output)
     }
 
-    fn read(
-        &mut self,
-        now: Time,
-        request_id: RequestId,
-        key: Bytes,
-        output: &mut Output,
-    ) -> Result<(), RestoreError> {
+    fn read(&mut self, now: Time, request_id: RequestId, key: Bytes) -> Result<(), RestoreError> {
         self.last_read += 1;
         let id = ReadId(self.last_read);
         let step_output = self.replica.step(now, Input::Read(id));
         match step_output.answer {
-            Some(Answer::NotLeader { leader }) => output.replies.push((request_id, Reply::NotLeader(leader))),
+            Some(Answer::NotLeader { leader }) => {
+                self.output.replies.push((request_id, Reply::NotLeader(leader)));
+            }
             // In the read mode `log`, reads are refused during a leadership transfer. Redirect to the successor.
             Some(Answer::Transferring { to }) => {
-                output.replies.push((request_id, Reply::NotLeader(Some(to))));
+                self.output.replies.push((request_id, Reply::NotLeader(Some(to))));
             }
             _ => _ = self.reads.insert(id, (Waiter { request_id, since: now }, key)),
         }
-        self.handle(now, step_output, output)
+        self.handle(now, step_output)
     }
 
-    /// Carries out a step's effects on timers and the state machine, and adds messages and replies to `output`.
-    fn handle(
-        &mut self,
-        now: Time,
-        step_output: StepOutput,
-        output: &mut Output,
-    ) -> Result<(), RestoreError> {
+    /// Carries out a step's effects on timers and the state machine, and adds messages and replies to the output.
+    fn handle(&mut self, now: Time, step_output: StepOutput) -> Result<(), RestoreError> {
         let promise = self.replica.raft().promise();
         for timer in step_output.restart {
             self.timers.restart(timer, promise, now);
         }
-        output.messages.extend(step_output.messages);
+        self.output.messages.extend(step_output.messages);
         self.counters.truncated += step_output.truncated;
         self.counters.chunks_ignored +=
             u64::from(step_output.ignored.is_some_and(|why| !matches!(why, Ignored::OtherTerm(_))));
         for input in step_output.for_state_machine {
             match input {
-                StateMachineInput::Restored(snapshot) => self.restore(&snapshot, output)?,
+                StateMachineInput::Restored(snapshot) => self.restore(&snapshot)?,
                 StateMachineInput::Committed(entries) => {
                     for entry in &entries {
-                        self.apply(entry, output);
+                        self.apply(entry);
                     }
                 }
                 StateMachineInput::Readable(reads) => {
                     for read in reads {
-                        self.answer(read, output);
+                        self.answer(read);
                     }
                 }
             }
@@ -500,20 +460,24 @@ impl Node {
         let leader = self.replica.raft().leader();
         for (waiter, _) in step_output.refused.iter().filter_map(|id| self.reads.remove(id)) {
             self.counters.reads_refused += 1;
-            output.replies.push((waiter.request_id, Reply::NotLeader(leader)));
+            self.output.replies.push((waiter.request_id, Reply::NotLeader(leader)));
         }
-        output.snapshot = output.snapshot.take().or_else(|| self.begin_snapshot());
+        if self.output.snapshot.is_none() {
+            self.output.snapshot = self.begin_snapshot();
+        }
         Ok(())
     }
 
-    fn apply(&mut self, entry: &Entry, output: &mut Output) {
+    fn apply(&mut self, entry: &Entry) {
         let outcome = self.store.apply(entry);
         self.counters.applied += 1;
-        let own = self.proposals.remove(&entry.id);
+        let proposer = self.proposals.remove(&entry.id);
         let replaced = self.take_proposals_up_to(entry.id);
         self.counters.replaced += replaced.len() as u64;
-        output.replies.extend(replaced.into_values().map(|waiter| (waiter.request_id, Reply::Replaced)));
-        output.replies.extend(own.map(|waiter| (waiter.request_id, Reply::Done(entry.id, outcome))));
+        self.output.replies.extend(replaced.into_values().map(|waiter| (waiter.request_id, Reply::Replaced)));
+        self.output
+            .replies
+            .extend(proposer.map(|waiter| (waiter.request_id, Reply::Done(entry.id, outcome))));
     }
 
     /// Removes and returns the waiting proposals whose outcome is known now that `last` is committed: those from an
@@ -526,12 +490,12 @@ impl Node {
             return BTreeMap::new();
         }
         let later = self.proposals.split_off(&LogId::new(last.term, last.index.next()));
-        std::mem::replace(&mut self.proposals, later)
+        mem::replace(&mut self.proposals, later)
     }
 
     /// Replies to the clients that have waited for [`WAIT_MAX`]. They come first in the maps, because ids increase with
     /// time.
-    fn answer_timed_out(&mut self, now: Time, output: &mut Output) {
+    fn answer_timed_out(&mut self, now: Time) {
         let proposals = std::iter::from_fn(|| {
             let first = self.proposals.first_entry()?;
             first.get().has_timed_out(now).then(|| first.remove())
@@ -540,7 +504,7 @@ impl Node {
             let first = self.reads.first_entry()?;
             first.get().0.has_timed_out(now).then(|| first.remove().0)
         });
-        output.replies.extend(proposals.chain(reads).map(|waiter| (waiter.request_id, Reply::Unknown)));
+        self.output.replies.extend(proposals.chain(reads).map(|waiter| (waiter.request_id, Reply::Unknown)));
     }
 
     /// Returns the number of this leader's uncommitted entries or of its unconfirmed reads, whichever is higher.
@@ -554,22 +518,22 @@ impl Node {
         uncommitted.min(own as u64).max(reads.waiting.len() as u64)
     }
 
-    fn restore(&mut self, snapshot: &Snapshot, output: &mut Output) -> Result<(), RestoreError> {
+    fn restore(&mut self, snapshot: &Snapshot) -> Result<(), RestoreError> {
         self.store = Store::restore(&snapshot.state)?;
         self.counters.snapshots_installed += 1;
         let covered = self.take_proposals_up_to(snapshot.last);
-        output.replies.extend(covered.into_values().map(|waiter| (waiter.request_id, Reply::Unknown)));
+        self.output.replies.extend(covered.into_values().map(|waiter| (waiter.request_id, Reply::Unknown)));
         Ok(())
     }
 
-    fn answer(&mut self, read: ReadAt, output: &mut Output) {
+    fn answer(&mut self, read: ReadAt) {
         debug_assert!(
             self.store.applied().index >= read.index,
             "all entries that a read must reflect are applied before it"
         );
         if let Some((waiter, key)) = self.reads.remove(&read.id) {
             self.counters.reads += 1;
-            output.replies.push((waiter.request_id, self.value(&key)));
+            self.output.replies.push((waiter.request_id, self.value(&key)));
         }
     }
 

@@ -99,12 +99,9 @@ pub enum StateMachineInput {
 impl Replica {
     /// Starts a server from the contents of its disk. The output contains the snapshot on disk, if there is one, and
     /// the timers to start.
-    pub fn recover(config: Config, durable: Durable, disk_io: DiskIo) -> (Replica, StepOutput) {
-        Replica::recover_with_observer(config, durable, disk_io, None)
-    }
-
-    /// Starts a server with an observer of its core. See [`recover`](Replica::recover).
-    pub fn recover_with_observer(
+    ///
+    /// `observer` sees every step of the core.
+    pub fn recover(
         config: Config,
         durable: Durable,
         disk_io: DiskIo,

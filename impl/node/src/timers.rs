@@ -121,7 +121,7 @@ impl Timers {
             let due = |timer: Timer| self.due[timer as usize].filter(|due| *due <= now);
             let ran_out = Timer::ALL.into_iter().filter_map(|timer| Some((due(timer)?, timer)));
             let (_, timer) = ran_out.min_by_key(|(due, timer)| (*due, *timer == Timer::Election))?;
-            self.forget(timer);
+            self.due[timer as usize] = None;
             if running.contains(&timer) {
                 return Some(timer);
             }
@@ -129,10 +129,6 @@ impl Timers {
     }
 
     /// Stops a timer, because the host has fired it itself.
-    fn forget(&mut self, timer: Timer) {
-        self.due[timer as usize] = None;
-    }
-
     /// Returns when the next of the `running` timers is due.
     pub fn next(&self, running: &[Timer]) -> Option<Time> {
         running.iter().filter_map(|timer| self.due[*timer as usize]).min()

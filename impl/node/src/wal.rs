@@ -329,12 +329,8 @@ impl<D: Disk> Wal<D> {
             });
         self.continue_in(header, &bytes)?;
         self.recycle(&previous, written)?;
-        let kept = self.durable.snapshot.as_ref().map(|snapshot| snapshot_name(snapshot.last));
         let mut names = self.disk.names().map_err(WriteError::of("listing the directory"))?;
-        names.retain(|name| {
-            let is_covered = segment_number(name).is_some_and(|of| of < number);
-            is_covered || name.starts_with("snapshot-") && Some(name) != kept.as_ref()
-        });
+        names.retain(|name| is_obsolete(name, number, &self.durable));
         remove(&self.disk, &names)?;
         self.is_disk_full = false;
         Ok(())
@@ -387,6 +383,12 @@ impl<D: Disk> Wal<D> {
 /// Returns the disk's error.
 pub fn is_new(disk: &impl Disk) -> std::io::Result<bool> {
     Ok(disk.names()?.iter().all(|name| name.ends_with(UNFINISHED)))
+}
+
+/// Returns whether a log that begins with the segment `first` and contains `durable` no longer needs this file.
+fn is_obsolete(name: &str, first: u64, durable: &Durable) -> bool {
+    let is_kept = durable.snapshot.as_ref().is_some_and(|kept| snapshot_name(kept.last) == name);
+    segment_number(name).is_some_and(|number| number < first) || name.starts_with("snapshot-") && !is_kept
 }
 
 /// Appends the payload of a record to `bytes`.

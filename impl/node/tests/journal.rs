@@ -65,8 +65,7 @@ fn inputs() -> Vec<Input> {
 
 /// Drives a replica with a disk that writes at once. Returns all steps, computed by a second core.
 fn drive(observer: Option<Box<dyn Observer>>) -> Vec<(Time, Input, Outcome)> {
-    let (mut replica, _) =
-        Replica::recover_with_observer(config(), Durable::default(), DiskIo::Parallel, observer);
+    let (mut replica, _) = Replica::recover(config(), Durable::default(), DiskIo::Parallel, observer);
     let (mut second_core, _) = Raft::recover(config(), Durable::default());
     let mut steps = Vec::new();
     let mut note = |now, input: Input| {

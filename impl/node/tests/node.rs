@@ -90,7 +90,7 @@ impl World {
         let timing = Timing::new(Span(10 * MS), Span(100 * MS)).unwrap();
         let settings = Settings { timing, seed, disk_io: self.disk_io, snapshot_entries: 25 };
         let (node, output) =
-            Node::recover(config, opened.durable, Store::default(), settings, self.now).unwrap();
+            Node::recover(config, opened.durable, Store::default(), settings, self.now, None).unwrap();
         self.servers.get_mut(&id).unwrap().process = Some(Process { node, wal: opened.wal, writing: None });
         self.carry_out(id, output);
     }

@@ -23,7 +23,7 @@ fn config(id: u64) -> Config {
 }
 
 fn replica(id: u64, disk_io: DiskIo) -> Replica {
-    Replica::recover(config(id), Durable::default(), disk_io).0
+    Replica::recover(config(id), Durable::default(), disk_io, None).0
 }
 
 fn written(batch: Batch) -> Written {
@@ -185,7 +185,7 @@ fn a_restart_recovers_everything_written() {
     let output = cluster.propose("a");
     let inputs = cluster.settle(output);
     assert_eq!(committed(&inputs), [at(2)]);
-    let (again, _) = Replica::recover(config(1), cluster.disk.clone(), DiskIo::Parallel);
+    let (again, _) = Replica::recover(config(1), cluster.disk.clone(), DiskIo::Parallel, None);
     assert_eq!(again.raft().log(), cluster.replica.raft().log());
     assert_eq!((again.raft().term(), again.raft().voted_for()), (Term(1), Some(NodeId(1))));
 }
@@ -196,7 +196,7 @@ fn a_restart_recovers_everything_written() {
 #[test]
 fn reads_confirmed_by_a_smaller_majority_wait_for_the_disk() {
     let config = Config::new(NodeId(1), Voters::new([1, 2, 3, 4].map(NodeId)), 16).unwrap();
-    let mut leader = Replica::recover(config, Durable::default(), DiskIo::Parallel).0;
+    let mut leader = Replica::recover(config, Durable::default(), DiskIo::Parallel, None).0;
     let settle = |leader: &mut Replica| {
         let mut inputs = Vec::new();
         while let Some(batch) = leader.batch() {

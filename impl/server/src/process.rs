@@ -206,8 +206,7 @@ impl Process {
         let recording = options.record.as_deref().map(|dir| open_journal(dir, identity));
         let (journal, observer) = recording.transpose()?.unzip();
         let (config, settings) = (options.config.clone(), options.settings);
-        let (node, first) =
-            Node::recover_with_observer(config, durable, Store::default(), settings, Time(0), observer)?;
+        let (node, first) = Node::recover(config, durable, Store::default(), settings, Time(0), observer)?;
         let shared =
             Arc::new(Shared::new(Status::of(&node), amnesia, settings.seed, fired, profile, is_stopping));
         let run = Process::run(options, recovery, (socket, codec, key), shared, (wal, node, first, journal));

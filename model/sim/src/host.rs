@@ -84,7 +84,7 @@ impl Host {
         let amnesia =
             AmnesiaGuard::start(&mut opened.wal, incarnation, settings.timing).map_err(OpenError::from)?;
         let (node, output) =
-            Node::recover_with_observer(config, opened.durable, Store::default(), settings, now, observer())?;
+            Node::recover(config, opened.durable, Store::default(), settings, now, observer())?;
         Ok((Host { node, amnesia, wal: opened.wal, disk, writing: None, bugs: Arc::new(NoBugs) }, output))
     }
 

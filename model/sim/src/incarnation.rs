@@ -1,6 +1,7 @@
 //! One incarnation of a server's process: its inbox, its core, and the write in progress.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -49,6 +50,8 @@ pub struct Incarnation {
     /// A deadline and an index: a crash up to the deadline loses all log entries after the index. Set only by a host
     /// bug that replaces entries in two writes.
     replaces: Option<(Time, Index)>,
+    /// Output of the current turn.
+    out: Outgoing,
 }
 
 /// An input for the core.
@@ -128,9 +131,10 @@ impl Incarnation {
             bugs,
             sampled: local,
             replaces: None,
+            out: Outgoing::default(),
         };
-        let mut out = Outgoing::default();
-        incarnation.carry_out(first, &mut out);
+        incarnation.carry_out(first);
+        let out = mem::take(&mut incarnation.out);
         (incarnation, out)
     }
 
@@ -180,7 +184,7 @@ impl Incarnation {
 
     /// Clears the stall of the write in progress. Returns whether there was one.
     pub fn end_stall(&mut self) -> bool {
-        self.writing.as_mut().is_some_and(|writing| std::mem::take(&mut writing.stalls))
+        self.writing.as_mut().is_some_and(|writing| mem::take(&mut writing.stalls))
     }
 
     /// Processes the inbox, fires timers, and starts the next write. `now` is the true time, `local` the reading of
@@ -192,26 +196,24 @@ impl Incarnation {
         disk: &DiskCondition<'_>,
         rng: &mut ChaCha8Rng,
     ) -> Outgoing {
-        let mut out = Outgoing::default();
         if self.paused_until.is_some() {
-            return out;
+            return Outgoing::default();
         }
-        let sampled = std::mem::replace(&mut self.sampled, local);
+        let sampled = mem::replace(&mut self.sampled, local);
         let taken = if self.bugs.reads_clock_too_early() { sampled } else { local };
-        if let Err(error) = self.process((now, taken), disk, rng, &mut out) {
-            out.ended = Some(error);
-            return out;
+        if let Err(error) = self.process((now, taken), disk, rng) {
+            return Outgoing { ended: Some(error), ..mem::take(&mut self.out) };
         }
-        coalesce(&mut out.messages);
+        coalesce(&mut self.out.messages);
         if self.takes_input() && !self.bugs.trusts_disks() {
-            out.greetings = self.host.amnesia.greetings(self.host.node.replica().raft().peers(), local);
-            out.greetings.retain(|peer| out.messages.iter().all(|(to, _)| to != peer));
+            self.out.greetings = self.host.amnesia.greetings(self.host.node.replica().raft().peers(), local);
+            self.out.greetings.retain(|peer| self.out.messages.iter().all(|(to, _)| to != peer));
         }
         if self.status.is_outdated(&self.host.node) {
-            let before = std::mem::replace(&mut self.status, Status::of(&self.host.node));
-            out.events = before.changes(&self.status);
+            let before = mem::replace(&mut self.status, Status::of(&self.host.node));
+            self.out.events = before.changes(&self.status);
         }
-        out
+        mem::take(&mut self.out)
     }
 
     fn process(
@@ -219,38 +221,37 @@ impl Incarnation {
         (now, local): (Time, Time),
         disk: &DiskCondition<'_>,
         rng: &mut ChaCha8Rng,
-        out: &mut Outgoing,
     ) -> Result<(), EndError> {
         if let Some(Writing { since, .. }) = self.writing.take_if(|writing| writing.is_done) {
             disk.syncs.note(Duration::from_micros(now.0 - since.0));
-            self.finish(local, out)?;
+            let output = self.host.finish(local)?;
+            self.carry_out(output);
             self.host.prepare()?;
         }
         while self.takes_input() {
             let Some(input) = self.inbox.pop_front() else { break };
-            if let Some(event) = self.event_for(input, now, || disk.write_time(rng), out)? {
-                self.step(local, event, out)?;
+            if let Some(event) = self.event_for(input, now, || disk.write_time(rng))? {
+                self.step(local, event)?;
             }
         }
         if self.takes_input() {
             let output = self.host.node.wake(local)?;
-            self.carry_out(output, out);
+            self.carry_out(output);
         }
         while self.writing.is_none()
             && let Some(writes) = self.host.begin()
         {
-            if writes.is_empty() {
+            let output = if writes.is_empty() {
                 // A batch without writes needs no disk.
-                self.finish(local, out)?;
-                continue;
-            }
-            if self.bugs.skips_sync(self.host.node.replica().raft(), self.host.writing()) {
-                let output = self.host.finish_unsynced(local)?;
-                self.carry_out(output, out);
-                continue;
-            }
-            out.disk = disk.start_write(rng);
-            self.writing = Some(Writing { since: now, is_done: false, stalls: out.disk.is_none() });
+                self.host.finish(local)?
+            } else if self.bugs.skips_sync(self.host.node.replica().raft(), self.host.writing()) {
+                self.host.finish_unsynced(local)?
+            } else {
+                self.out.disk = disk.start_write(rng);
+                self.writing = Some(Writing { since: now, is_done: false, stalls: self.out.disk.is_none() });
+                break;
+            };
+            self.carry_out(output);
         }
         // This write takes no time here, so it waits for a disk without faults.
         if self.writing.is_none() && disk.fault == DiskFault::default() {
@@ -265,7 +266,6 @@ impl Incarnation {
         input: Input,
         now: Time,
         mut write_time: impl FnMut() -> Span,
-        out: &mut Outgoing,
     ) -> Result<Option<Event>, Amnesia> {
         let raft = self.host.node.replica().raft();
         Ok(match input {
@@ -273,7 +273,7 @@ impl Incarnation {
             Input::Event(Event::Receive { from, mut message }) => {
                 self.bugs.corrupt_message(raft, &mut message);
                 if self.bugs.postpones(raft, from, &message) {
-                    out.deferred.push((write_time(), Input::Deferred(from, message)));
+                    self.out.deferred.push((write_time(), Input::Deferred(from, message)));
                     return Ok(None);
                 }
                 if self.bugs.replaces_entries_in_two_writes() {
@@ -297,7 +297,7 @@ impl Incarnation {
     }
 
     /// Passes an event to the core, and then the messages that a host bug injects.
-    fn step(&mut self, local: Time, event: Event, out: &mut Outgoing) -> Result<(), EndError> {
+    fn step(&mut self, local: Time, event: Event) -> Result<(), EndError> {
         let heard = match &event {
             Event::Receive { from, message } if self.bugs.injects_messages() => {
                 Some((self.host.node.replica().raft().clone(), *from, message.clone()))
@@ -305,35 +305,29 @@ impl Incarnation {
             _ => None,
         };
         let output = self.host.node.step(local, event)?;
-        self.carry_out(output, out);
+        self.carry_out(output);
         let Some((before, from, message)) = heard else { return Ok(()) };
         for (from, message) in
             self.bugs.inject_messages(&before, self.host.node.replica().raft(), (from, &message))
         {
             let output = self.host.node.step(local, Event::Receive { from, message })?;
-            self.carry_out(output, out);
+            self.carry_out(output);
         }
         Ok(())
     }
 
-    fn finish(&mut self, local: Time, out: &mut Outgoing) -> Result<(), EndError> {
-        let output = self.host.finish(local)?;
-        self.carry_out(output, out);
-        Ok(())
-    }
-
-    fn carry_out(&mut self, output: Output, out: &mut Outgoing) {
+    fn carry_out(&mut self, output: Output) {
         let raft = self.host.node.replica().raft();
-        out.messages.extend(output.messages.into_iter().map(|(to, mut message)| {
+        self.out.messages.extend(output.messages.into_iter().map(|(to, mut message)| {
             self.bugs.forge_message(raft, &mut message);
             (to, message)
         }));
         for (request_id, reply) in output.replies {
             if let Some((client, attempt)) = self.tickets.remove(&request_id) {
-                out.replies.push((client, attempt, reply));
+                self.out.replies.push((client, attempt, reply));
             }
         }
-        out.snapshot = output.snapshot.or(out.snapshot.take());
+        self.out.snapshot = output.snapshot.or(self.out.snapshot.take());
     }
 
     fn takes_input(&self) -> bool {

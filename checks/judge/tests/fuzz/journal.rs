@@ -170,12 +170,8 @@ fn record(directory: &Path) {
                 .expect("a journal can be created");
         let config = Config::new(id, Voters::new([1, 2, 3].map(NodeId)), 8).expect("the server is a voter");
         let config = config.with(Features { check_quorum: true, ..Features::default() });
-        let (server, _) = Replica::recover_with_observer(
-            config,
-            Durable::default(),
-            DiskIo::Parallel,
-            Some(Box::new(recorder)),
-        );
+        let (server, _) =
+            Replica::recover(config, Durable::default(), DiskIo::Parallel, Some(Box::new(recorder)));
         servers.push(server);
         journals.push(journal);
     }

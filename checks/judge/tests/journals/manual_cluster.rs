@@ -69,8 +69,7 @@ impl ManualCluster {
         let (journal, recorder) = Journal::create_with_clock(&self.dir, identity, true_time).unwrap();
         let observer = Some(Box::new(recorder) as _);
         let disk = self.disks[&id].clone();
-        let (node, output) =
-            Node::recover_with_observer(config, disk, Store::default(), settings, now, observer).unwrap();
+        let (node, output) = Node::recover(config, disk, Store::default(), settings, now, observer).unwrap();
         self.processes.insert(id, Process { node, journal });
         self.carry_out(id, output);
     }

@@ -36,7 +36,7 @@ impl RecordedReplay {
         let identity = Identity { cluster: 7, server: id };
         let (journal, recorder) = Journal::create_with_clock(&self.dir, identity, true_time).unwrap();
         let (config, observer) = (self.bounds.config(id, Some(self.rule)), Some(Box::new(recorder) as _));
-        let (replica, _) = Replica::recover_with_observer(config, disk, DiskIo::Parallel, observer);
+        let (replica, _) = Replica::recover(config, disk, DiskIo::Parallel, observer);
         self.running.insert(id, (replica, journal));
         self.start_write(id);
     }

@@ -136,15 +136,8 @@ impl World {
         let true_time = move || clock.load(Ordering::Relaxed);
         let (journal, recorder) = Journal::create_with_clock(&self.dir, identity, true_time).unwrap();
         let observer = Some(Box::new(recorder) as _);
-        let (node, output) = Node::recover_with_observer(
-            config,
-            opened.durable,
-            Store::default(),
-            settings,
-            self.now,
-            observer,
-        )
-        .unwrap();
+        let (node, output) =
+            Node::recover(config, opened.durable, Store::default(), settings, self.now, observer).unwrap();
         let process = Process { node, wal: opened.wal, writing: None, journal };
         self.processes.insert(id, process);
         self.carry_out(id, output);

@@ -1,7 +1,9 @@
 //! Reader for journals.
 
+use std::fmt::Debug;
 use std::fs::File;
-use std::io::{self, BufReader, Read, Seek, SeekFrom};
+use std::io::{self, BufReader, Read};
+use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use flate2::read::GzDecoder;
@@ -64,7 +66,7 @@ pub enum ReadError {
 #[derive(Debug)]
 pub struct Reader {
     file: String,
-    bytes: BufReader<Contents>,
+    bytes: BufReader<Box<dyn Contents>>,
     head: Head,
     /// Length of the journal, before compression.
     len: u64,
@@ -81,41 +83,24 @@ const GZIP: [u8; 2] = [0x1f, 0x8b];
 /// Length of an empty file in gzip.
 const GZIP_BYTES_MIN: u64 = 20;
 
-#[derive(Debug)]
-enum Contents {
-    Plain(File),
-    Compressed(Box<GzDecoder<File>>),
-}
+/// Source of the bytes of a journal: its file, or a decompressor.
+trait Contents: Read + Debug + Send {}
 
-impl Contents {
-    /// Opens a file. Returns its contents, and their length.
-    fn open(path: &Path) -> io::Result<(Contents, u64)> {
-        let mut file = File::open(path)?;
-        let len = file.metadata()?.len();
-        let mut first = [0; 2];
-        if len >= GZIP_BYTES_MIN {
-            file.read_exact(&mut first)?;
-        }
-        if first != GZIP {
-            file.rewind()?;
-            return Ok((Contents::Plain(file), len));
-        }
-        // The last four bytes are the original length.
-        let mut len = [0; 4];
-        file.seek(SeekFrom::End(-4))?;
-        file.read_exact(&mut len)?;
-        file.rewind()?;
-        Ok((Contents::Compressed(GzDecoder::new(file).into()), u32::from_le_bytes(len).into()))
-    }
-}
+impl<T: Read + Debug + Send> Contents for T {}
 
-impl Read for Contents {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        match self {
-            Contents::Plain(file) => file.read(buffer),
-            Contents::Compressed(decoder) => decoder.read(buffer),
-        }
+/// Opens a file. Returns its contents, and their length.
+fn open_contents(path: &Path) -> io::Result<(Box<dyn Contents>, u64)> {
+    let file = File::open(path)?;
+    let (len, mut first, mut original_len) = (file.metadata()?.len(), [0; 2], [0; 4]);
+    if len >= GZIP_BYTES_MIN {
+        file.read_exact_at(&mut first, 0)?;
     }
+    if first != GZIP {
+        return Ok((Box::new(file), len));
+    }
+    // The last four bytes are the original length.
+    file.read_exact_at(&mut original_len, len - 4)?;
+    Ok((Box::new(GzDecoder::new(file)), u32::from_le_bytes(original_len).into()))
 }
 
 impl Reader {
@@ -127,7 +112,7 @@ impl Reader {
     pub fn open(path: &Path) -> Result<Reader, ReadError> {
         let file = path.file_name().unwrap_or(path.as_os_str()).to_string_lossy().into_owned();
         let of = |error| ReadError::Io { file: file.clone(), error };
-        let (contents, len) = Contents::open(path).map_err(of)?;
+        let (contents, len) = open_contents(path).map_err(of)?;
         let mut bytes = BufReader::with_capacity(64 << 10, contents);
         let head = match len {
             0 => return Err(ReadError::Empty(file)),
@@ -198,7 +183,7 @@ impl Reader {
             return Err(self.cut());
         }
         let mut head = [0; HEAD_BYTES];
-        self.read(&mut head)?;
+        self.bytes.read_exact(&mut head).map_err(|error| self.io(error))?;
         let word = |at: usize| u32::from_le_bytes([head[at], head[at + 1], head[at + 2], head[at + 3]]);
         let (len, check) = (word(0), word(4));
         if head != record::head(self.head.seed(), self.record, len, check) {
@@ -207,11 +192,8 @@ impl Reader {
         if rest - (HEAD_BYTES as u64) < u64::from(len) {
             return Err(self.cut());
         }
-        let mut payload = std::mem::take(&mut self.payload);
-        payload.resize(len as usize, 0);
-        let read = self.read(&mut payload);
-        self.payload = payload;
-        read?;
+        self.payload.resize(len as usize, 0);
+        self.bytes.read_exact(&mut self.payload).map_err(|error| self.io(error))?;
         if crc32c::crc32c(&self.payload) != check {
             return Err(self.damaged("it does not match its checksum"));
         }
@@ -223,8 +205,8 @@ impl Reader {
         self.record += 1;
     }
 
-    fn read(&mut self, into: &mut [u8]) -> Result<(), ReadError> {
-        self.bytes.read_exact(into).map_err(|error| ReadError::Io { file: self.file.clone(), error })
+    fn io(&self, error: io::Error) -> ReadError {
+        ReadError::Io { file: self.file.clone(), error }
     }
 
     fn cut(&self) -> ReadError {

@@ -2,13 +2,13 @@
 
 use raftlab_core::{Durable, Entry, LogId, Span, Write, is_continuation};
 
-use super::Identity;
 use super::error::{OpenError, Recovery, Torn};
 use super::frame::{self, Found};
 use super::segment::{
     HEADER_BYTES, Header, UNFINISHED, marker_number, segment_name, segment_number, snapshot_name,
 };
 use super::snapshot;
+use super::{Identity, is_obsolete};
 use crate::amnesia::KnownWrites;
 use crate::disk::Disk;
 
@@ -26,6 +26,7 @@ pub struct Record<'a> {
 }
 
 /// Result of a recovery.
+#[derive(Default)]
 pub struct Recovered {
     /// State from which the core starts.
     pub durable: Durable,
@@ -71,15 +72,9 @@ pub fn recover<D: Disk>(
         let is_last = numbers.last() == Some(&number);
         recovered.segment(disk, identity, number, is_last, show)?;
     }
-    let kept_snapshot = recovered.durable.snapshot.as_ref().map(|kept| snapshot_name(kept.last));
-    recovered.leftovers = names
-        .into_iter()
-        .filter(|name| {
-            let is_covered = segment_number(name).is_some_and(|number| number < first);
-            let is_old_snapshot = name.starts_with("snapshot-") && Some(name) != kept_snapshot.as_ref();
-            is_covered || is_old_snapshot || name.ends_with(UNFINISHED)
-        })
-        .collect();
+    let is_leftover =
+        |name: &String| is_obsolete(name, first, &recovered.durable) || name.ends_with(UNFINISHED);
+    recovered.leftovers = names.into_iter().filter(is_leftover).collect();
     Ok(recovered)
 }
 
@@ -94,13 +89,7 @@ fn new_log(names: Vec<String>) -> Result<Recovered, OpenError> {
         return Err(OpenError::NoLog(foreign.clone()));
     }
     let report = Recovery { is_new: true, ..Recovery::default() };
-    Ok(Recovered {
-        durable: Durable::default(),
-        known: KnownWrites::default(),
-        last: None,
-        leftovers: names,
-        report,
-    })
+    Ok(Recovered { leftovers: names, report, ..Recovered::default() })
 }
 
 /// Returns the number of the first segment that recovery must read: the last checkpoint, which needs no earlier one.
@@ -159,17 +148,13 @@ impl Recovered {
     /// Reads the snapshot that the first segment builds on, if any.
     fn begin<D: Disk>(disk: &D, identity: Identity, first: u64) -> Result<Recovered, OpenError> {
         let (header, _) = read_segment(disk, identity, first, HEADER_BYTES as u64)?;
-        let mut durable = Durable::default();
+        let mut recovered = Recovered::default();
         if header.snapshot != LogId::ZERO {
             let bytes = read(disk, &snapshot_name(header.snapshot), u64::MAX)?;
-            let snapshot = snapshot::decode(identity, header.snapshot, &bytes)?;
-            durable.apply(&Write::Snapshot(snapshot));
+            recovered.durable.apply(&Write::Snapshot(snapshot::decode(identity, header.snapshot, &bytes)?));
+            recovered.report.snapshot = Some(header.snapshot);
         }
-        let report = Recovery {
-            snapshot: Some(header.snapshot).filter(|last| *last != LogId::ZERO),
-            ..Recovery::default()
-        };
-        Ok(Recovered { durable, known: KnownWrites::default(), last: None, leftovers: Vec::new(), report })
+        Ok(recovered)
     }
 
     fn segment<D: Disk>(

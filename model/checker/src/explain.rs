@@ -69,15 +69,17 @@ fn of_delivery(
     if refusal.is_some() && matches!(message.body, Body::RequestVote { .. }) {
         reasons.extend(newer_term.clone().map(Reason::context));
     }
-    let decision = refusal.or_else(|| of_election(was, from, message, is)).or(newer_term);
+    // Entries are explained by what happens to the log, even if they bring a newer term.
+    let is_append = matches!(message.body, Body::AppendEntries { .. });
+    let decision =
+        refusal.or_else(|| of_election(was, from, message, is)).or(newer_term.filter(|_| !is_append));
     reasons.extend(decision.into_iter().chain(of_no_commit(was, message, is)).map(Reason::decision));
     reasons.extend(of_vote(was, from, message, is).map(Reason::context));
     if reasons.is_empty() {
         reasons.push(Reason::context(of_message(was, from, message, after)));
     }
     let campaigned = matches!(was.role(), Role::Candidate { .. } | Role::PreCandidate { .. });
-    let gives_up = campaigned && is.leader() == Some(from) && term == was.term();
-    if gives_up && matches!(message.body, Body::AppendEntries { .. }) {
+    if is_append && campaigned && is.leader() == Some(from) && term == was.term() {
         reasons.insert(0, Reason::context(format!("{from} leads term {term} (§5.2)")));
         reasons.dedup();
     }

@@ -5,11 +5,11 @@
 //! | [`scenario`] | the script language, and the scenarios that come with the program |
 //! | [`random`] | simulated clusters with random faults, one per seed |
 //! | [`serve`] | the web lab, in which a person breaks a simulated cluster by hand |
-//! | [`verbs`] | the command line |
+//! | [`commands`] | the command line |
 //!
 //! Runs are played and judged by `raftlab-runner`, and on real processes by `raftlab-live`.
 
+pub mod commands;
 pub mod random;
 pub mod scenario;
 pub mod serve;
-pub mod verbs;

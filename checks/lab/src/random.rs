@@ -26,9 +26,9 @@ use self::judge::Finding;
 use self::plan::Plan;
 use self::plan::RecoveryCheck;
 use self::run::{Outcome, Recovery};
+use crate::commands::random_seed;
+use crate::commands::start::{On, RunOptions};
 use crate::scenario::{Fault, Target, Time};
-use crate::verbs::cli::{On, RunOptions};
-use crate::verbs::start::draw_seed;
 
 /// One in this many runs is repeated, to make sure that the result is the same.
 const REPEATED: u64 = 20;
@@ -97,7 +97,7 @@ pub fn random(args: &RandomArgs, common: &Common, console: &Console) -> Result<u
     if let Some(rules) = &args.without {
         return table::without(rules, args, console);
     }
-    let first = common.seed.unwrap_or_else(draw_seed);
+    let first = common.seed.unwrap_or_else(random_seed);
     console.print(&format!("seed    {first}\n"));
     let (began, mut tally) = (Instant::now(), Tally::default());
     let (shard, shards) = args.shard.unwrap_or((1, 1));

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use raftlab_lab::verbs::live;
+use raftlab_lab::commands::live;
 use raftlab_live::control::{Connection, Reply, RunStatus, ServerStatus, listen};
 
 #[test]

@@ -8,8 +8,8 @@ use std::process::Output;
 
 use raftlab_diagnose::evidence::Confidence;
 use raftlab_diagnose::{CAUSES, Diagnosis, Health};
+use raftlab_lab::commands::diagnose::of_run;
 use raftlab_lab::scenario::library::SCENARIOS;
-use raftlab_lab::verbs::diagnose::of_run;
 
 /// Creates an empty directory.
 fn fresh(name: &str) -> PathBuf {

@@ -281,7 +281,7 @@ fn every_drill_is_diagnosed_from_metrics_and_logs_alone() {
                 assert!(!text.contains(word), "{scenario}: {word} in {name}");
             }
         }
-        let diagnosis = Diagnosis::of(raftlab_lab::verbs::diagnose::of_run(&files).unwrap());
+        let diagnosis = Diagnosis::of(raftlab_lab::commands::diagnose::of_run(&files).unwrap());
         std::fs::remove_dir_all(&files).unwrap();
         let named: Vec<_> = diagnosis.named().map(|named| named.cause.name).collect();
         assert_eq!(named.first(), Some(&cause), "{scenario}: {diagnosis}");

@@ -4,8 +4,8 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use raftlab_cli::console;
+use raftlab_lab::commands;
 use raftlab_lab::serve::job;
-use raftlab_lab::verbs;
 use raftlab_live::processes::parent_death;
 use raftlab_units::exit;
 
@@ -21,8 +21,8 @@ fn main() -> ExitCode {
         Some("server") => raftlab_server::program::main(renamed(arguments)),
         // These two have command lines of their own.
         Some("check") => raftlab_check::main(renamed(arguments)),
-        Some("client") => raftlab_client::commands::run(renamed(arguments), verbs::live::endpoints),
-        _ => ExitCode::from(verbs::main().unwrap_or_else(|failure| {
+        Some("client") => raftlab_client::commands::run(renamed(arguments), commands::live::endpoints),
+        _ => ExitCode::from(commands::main().unwrap_or_else(|failure| {
             console::print_error(&failure.message);
             if failure.exit == exit::USAGE {
                 eprintln!("\nFor more information, try '--help'.");

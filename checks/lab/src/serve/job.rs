@@ -19,7 +19,7 @@ use tokio::process::{ChildStdin, ChildStdout};
 
 use super::session::{self, Purpose, Session};
 use super::{Break, Limit, Play, Played, Refused, Slots, search};
-use crate::verbs::clean::size;
+use crate::commands::clean::size;
 
 /// Hidden first argument of `lab` with which it does a job.
 pub const VERB: &str = "serve-job";

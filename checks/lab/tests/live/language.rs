@@ -2,8 +2,8 @@
 
 use std::process::Command as Process;
 
+use raftlab_lab::commands::start::On;
 use raftlab_lab::scenario::{Scenario, library, syntax};
-use raftlab_lab::verbs::cli::On;
 use serde_json::Value;
 
 use crate::support::{Lab, all_output, fresh_dir, run_script};

@@ -1,36 +1,32 @@
-//! The commands of `raftlab`.
+//! The commands of `raftlab`. Most have a module of their name, with their arguments. The other modules are:
 //!
 //! | module | contents |
 //! |---|---|
-//! | [`cli`] | arguments of the commands |
+//! | [`start`] | starts a run on any backend, and prints it as it happens |
+//! | [`live`] | `up`, and the commands that control a running cluster |
 //! | `help` | the help text, and suggestions for words that are not commands |
-//! | `run` | `raftlab run`: one scenario or all of them |
-//! | [`live`] | commands that start a cluster of processes, or control one that is running |
-//! | `start` | a run from its start to its verdict, on any backend |
-//! | `assignment` | `raftlab assignment`: a learner's hand-in |
-//! | `clean` | `raftlab clean`: deletes old runs |
-//! | `capture` | `raftlab run all --capture`: the evidence in the repository |
-//! | `compare` | two runs side by side |
-//! | `drill` | incidents as metrics and logs alone |
 
+mod assignment;
 pub(crate) mod clean;
-pub mod cli;
+mod compare;
 pub mod diagnose;
+mod drill;
 mod help;
 pub mod live;
+mod report;
 mod run;
-pub(crate) mod start;
+pub mod start;
+
+use std::hash::{BuildHasher, RandomState};
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use raftlab_cli::Common;
 use raftlab_cli::console::{self, Console};
 use raftlab_units::{Failure, exit};
 
-use self::clean::CleanArgs;
-use self::cli::{DiagnoseArgs, On, ReportArgs, RunArgs, RunOptions, UpArgs};
-use self::start::Start;
+use self::run::Variant;
+use self::start::{On, RunOptions};
 use crate::random::{self, RandomArgs};
-use crate::scenario::library;
 use crate::serve::{self, ServeArgs};
 
 /// Runs Raft clusters, breaks them, and explains what happened.
@@ -51,11 +47,15 @@ enum Command {
     /// Open the web lab: break a simulated cluster by hand
     Serve(ServeArgs),
     /// Run a scenario, or list the built-in ones
-    Run(RunArgs),
+    Run(run::RunArgs),
     /// Watch real processes survive a minute of faults
     Demo(RunOptions),
+    /// Run two scenarios or settings, and show what differs
+    Compare(compare::CompareArgs),
+    /// Write a hand-in that shows each guarantee of Raft at work
+    Assignment(assignment::AssignmentArgs),
     /// Start a cluster of real processes
-    Up(UpArgs),
+    Up(live::UpArgs),
     /// Carry out one scenario line: a fault, a load, a new server
     #[command(after_help = help::lines())]
     Do {
@@ -70,15 +70,17 @@ enum Command {
     /// Read, write and administer any cluster, as etcdctl does
     Client,
     /// Find the cause of an incident from metrics and logs
-    Diagnose(DiagnoseArgs),
+    Diagnose(diagnose::DiagnoseArgs),
+    /// Practise on an incident: get its metrics and logs alone
+    Drill(drill::DrillArgs),
     /// Explore every state of small clusters (the model checker)
     Check,
     /// Inject random faults under load, and check the recovery
     Random(RandomArgs),
     /// Check a recorded run again, and rewrite its report
-    Report(ReportArgs),
+    Report(report::ReportArgs),
     /// Delete old runs
-    Clean(CleanArgs),
+    Clean(clean::CleanArgs),
     /// Print a completion script for a shell
     #[command(hide = true)]
     Completions { shell: clap_complete::Shell },
@@ -100,31 +102,24 @@ pub fn main() -> Result<u8, Failure> {
     let Cli { command, common } = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     console::log_to_stderr(&common);
     let (common, console) = (&common, &Console::new(&common));
-    let print = |text: &str| {
-        console.print(text);
-        Ok(exit::OK)
-    };
     match command {
         Command::Serve(args) => serve::serve(&args, console),
         Command::Run(args) => run::run(&args, common, console),
-        Command::Demo(options) => {
-            let start = Start::scenario(On::Udp, "raftlab demo".into(), library::find("demo")?)?;
-            start.run(&options, common, console)
-        }
+        Command::Demo(options) => Variant { on: On::Udp, set: Vec::new() }
+            .named("demo", common.seed)?
+            .with(&options)
+            .run(common, console),
+        Command::Compare(args) => compare::compare(&args, common, console),
+        Command::Assignment(args) => assignment::assignment(&args, common, console),
         Command::Up(args) => live::up(&args, common, console),
-        Command::Do { line } | Command::Other(line) => match help::of_line(&line, &Cli::command())? {
-            Some(help) => print(&help),
-            None => live::execute(&line.join(" "), common, console),
-        },
+        Command::Do { line } | Command::Other(line) => live::execute(&line, common, console),
         Command::Status => live::send(raftlab_live::control::STATUS, common, console),
         Command::Down => live::send("down", common, console),
-        Command::Diagnose(DiagnoseArgs { alerts: Some(system), .. }) => {
-            print(&raftlab_diagnose::alerts(&system))
-        }
         Command::Diagnose(args) => diagnose::diagnose(&args, common, console),
+        Command::Drill(args) => drill::drill(&args, common, console),
         Command::Random(args) if args.on != On::Sim => live::soak(&args, common, console),
         Command::Random(args) => random::random(&args, common, console),
-        Command::Report(args) => live::report(&args, console),
+        Command::Report(args) => report::report(args, console),
         Command::Clean(args) => clean::clean(&args, console),
         // The program handles these before it parses anything, unless an option precedes them.
         Command::Check | Command::Client => {
@@ -135,8 +130,13 @@ pub fn main() -> Result<u8, Failure> {
             Ok(exit::OK)
         }
         Command::Man => {
-            let rendered = clap_mangen::Man::new(Cli::command()).render(&mut std::io::stdout());
-            rendered.map(|()| exit::OK).map_err(|error| Failure::io(error.to_string()))
+            clap_mangen::Man::new(Cli::command()).render(&mut std::io::stdout())?;
+            Ok(exit::OK)
         }
     }
+}
+
+/// Returns a random seed that is short enough to type.
+pub(crate) fn random_seed() -> u64 {
+    RandomState::new().hash_one(()) >> 32
 }

@@ -95,24 +95,24 @@ fn forms() -> Vec<(&'static str, Syntax)> {
 /// # Errors
 ///
 /// If the line starts with an unknown word. The message suggests a command.
-pub fn of_line(line: &[String], program: &clap::Command) -> Result<Option<String>, Failure> {
+pub fn of_line(line: &[String]) -> Result<Option<String>, Failure> {
     let first = line.iter().flat_map(|words| words.split_whitespace()).next().unwrap_or_default();
     let Some((_, (usage, about))) = forms().into_iter().find(|(verb, _)| *verb == first) else {
-        return Err(Failure::usage(format!("`{first}` is not a command{}", suggestion(first, program))));
+        return Err(Failure::usage(format!("`{first}` is not a command{}", suggestion(first))));
     };
     let is_asked = line.iter().any(|word| word == "--help" || word == "-h");
     Ok(is_asked.then(|| fit(&format!("Usage: raftlab {usage}\n\n  {about}\n"))))
 }
 
 /// Returns the end of the error message for an unknown command.
-fn suggestion(word: &str, program: &clap::Command) -> String {
+fn suggestion(word: &str) -> String {
     if let Some((_, hint)) = HINTS.iter().find(|(words, _)| words.contains(&word)) {
         return format!("; try `raftlab {}`", hint.replace("WORD", word));
     }
     if library::SCENARIOS.iter().any(|(name, _)| *name == word) {
         return format!("; try `raftlab run {word}`");
     }
-    let commands = program.get_subcommands().map(clap::Command::get_name);
+    let commands = GROUPS.iter().flat_map(|(_, names)| names.iter().copied());
     let similar = similar(word, commands.chain(forms().iter().map(|(verb, _)| *verb)));
     similar.first().map_or(String::new(), |name| format!("; did you mean `raftlab {name}`?"))
 }

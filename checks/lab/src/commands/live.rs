@@ -1,112 +1,91 @@
 //! The commands that start a cluster of processes, and those that control one that is running.
 
 use std::fmt::Write as _;
+use std::path::Path;
 
+use clap::Args;
 use raftlab_cli::console::{Console, fit};
 use raftlab_cli::{Common, WriteOut};
 use raftlab_core::NodeId;
-use raftlab_judge::journals::{self, Options};
+use raftlab_live::control::{Connection, Reply, RunStatus, STATUS, ServerStatus};
 use raftlab_node::chaos::FaultCount;
-use raftlab_node::journal;
+use raftlab_runner::Setup;
+use raftlab_runner::cluster::Cluster;
+use raftlab_scenario::{Command, Fault, Load, Member, Target, Time};
 use raftlab_units::{Failure, exit};
 
-use super::cli::{On, ReportArgs, UpArgs};
-use super::start::Start;
+use super::start::{On, RunOptions, Start};
 use crate::random::RandomArgs;
-use crate::scenario::{self, Command, Fault, Load, Member, Target};
-use crate::verbs::start::draw_seed;
-use raftlab_live::control::Ended;
-use raftlab_live::control::{Connection, Reply, RunStatus, STATUS, ServerStatus};
-use raftlab_live::directory;
+
+/// Arguments of `raftlab up`.
+#[derive(Clone, Debug, Args)]
+pub(super) struct UpArgs {
+    /// Initial number of servers
+    #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=9))]
+    nodes: u64,
+    #[command(flatten)]
+    options: RunOptions,
+}
 
 /// `raftlab up`: starts a cluster that runs until `raftlab down`.
-///
-/// # Errors
-///
-/// If the cluster does not start, or a file cannot be written.
-pub fn up(args: &UpArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
+pub(super) fn up(
+    UpArgs { nodes, options }: &UpArgs,
+    common: &Common,
+    console: &Console,
+) -> Result<u8, Failure> {
     if let (None, Ok(Connection { dir, .. })) = (&common.out, Connection::open(None)) {
-        let message = format!(
+        return Err(Failure::data(format!(
             "a cluster is already running in {}: stop it with `raftlab down`, or start this one with --dir DIR",
             dir.display()
-        );
-        return Err(Failure::data(message));
+        )));
     }
-    let start = Start {
-        on: On::Udp,
-        command: format!("raftlab up --nodes {}", args.nodes),
-        name: "up".into(),
-        initial_voters: args.nodes,
-        flags: Vec::new(),
-        scenario: None,
-        is_repeated: false,
-    };
-    start.run(&args.run, common, console)
+    let setup = Setup { command: format!("raftlab up --nodes {nodes}"), ..Setup::by_hand(*nodes) };
+    Start::new(On::Udp, setup, common.seed).with(options).run(common, console)
+}
+
+/// Returns what a person can do with a cluster that has just started.
+pub(super) fn first_steps(cluster: &Cluster, dir: &Path) -> String {
+    let endpoints: Vec<_> =
+        cluster.run.record().servers.values().flatten().map(ToString::to_string).collect();
+    let (dir, first, all, next) =
+        (dir.display(), &endpoints[0], endpoints.join(","), cluster.run.next_name());
+    format!(
+        "run     {dir}\nlook    http://{first}/status\nclients {all}\ntry     raftlab put greeting hello\n        \
+         raftlab status\n        raftlab load 8 clients for 10s\n        raftlab kill leader\n        \
+         raftlab start all\n        raftlab add {next}\n        raftlab do --help\n\
+         end     raftlab down, or Ctrl-C: then the run is checked",
+    )
 }
 
 /// `raftlab random --on WHERE`: random faults under load, on real processes.
-///
-/// # Errors
-///
-/// If the cluster does not start, or a file cannot be written.
-pub fn soak(args: &RandomArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
+pub(super) fn soak(args: &RandomArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
     let RandomArgs { on, lasts, nodes, run, .. } = args;
-    let seed = common.seed.unwrap_or_else(draw_seed);
+    let seed = common.seed.unwrap_or_else(super::random_seed);
     let load = Load { clients: 8, keys: 64, rate: Some(200), ..Load::default() };
-    let scenario = scenario::soak(seed, *lasts, *nodes, load);
-    let command = format!("raftlab random --on {on} --for {} --nodes {nodes}", scenario::Time(*lasts));
-    let common = Common { seed: Some(seed), ..common.clone() };
-    Start::scenario(*on, command, scenario)?.run(run, &common, console)
-}
-
-/// `raftlab report`: checks a run again, and rewrites its report.
-///
-/// # Errors
-///
-/// If the directory contains no run, or cannot be written.
-pub fn report(ReportArgs { dir, killed }: &ReportArgs, console: &Console) -> Result<u8, Failure> {
-    let mut files = std::fs::read_dir(dir).into_iter().flatten().flatten();
-    if files.any(|file| file.file_name().to_str().and_then(journal::named).is_some()) {
-        let options = Options { killed: killed.iter().copied().collect(), ..Options::default() };
-        let replayed = journals::judge(&journals::Journals::Directory(dir.clone()), &options);
-        for finding in &replayed.findings {
-            console.print(&fit(&format!("✗ {finding}\n")));
-        }
-        let exit = replayed.verdict.exit();
-        console.print(&fit(&format!("VERDICT {}\n", replayed.verdict.line(replayed.summary(), exit))));
-        return Ok(exit);
-    }
-    if !killed.is_empty() {
-        return Err(Failure::usage("a run knows which processes it killed: leave out --killed"));
-    }
-    let report = directory::judge(dir)?;
-    directory::save_report(dir, &report)?;
-    let ended = Ended::new(Ok(&report), dir);
-    console.print(&fit(&format!("{}\n{}", report.text(), text(&Reply::Ended(ended.clone())))));
-    Ok(ended.exit)
+    let command = format!("raftlab random --on {on} --for {} --nodes {nodes}", Time(*lasts));
+    let setup = Setup { command, ..Setup::new(raftlab_scenario::soak(seed, *lasts, *nodes, load)) };
+    Start::new(*on, setup, Some(seed)).with(run).run(common, console)
 }
 
 /// `raftlab do`: carries out a line of a scenario on the running cluster.
-///
-/// # Errors
-///
-/// If the line cannot be parsed (exit code 2), no cluster is running (69), or the command is not possible.
-pub fn execute(line: &str, common: &Common, console: &Console) -> Result<u8, Failure> {
+pub(super) fn execute(words: &[String], common: &Common, console: &Console) -> Result<u8, Failure> {
+    if let Some(help) = super::help::of_line(words)? {
+        console.print(&help);
+        return Ok(exit::OK);
+    }
+    let line = &words.join(" ");
     // A mistake is reported even if no cluster is running.
     if let Err(mistake) = Command::parse_line(line) {
-        let hint =
-            if line.contains(" -") { "\nOptions come first: raftlab --dir DIR kill leader" } else { "" };
+        let has_option =
+            words.iter().any(|word| ["--dir", "--write-out", "-w", "--quiet", "-q"].contains(&word.as_str()));
+        let hint = if has_option { "\nOptions come first: raftlab --dir DIR kill leader" } else { "" };
         return Err(Failure::usage(mistake.message + hint));
     }
     send(line, common, console)
 }
 
 /// Sends a request to the running cluster, and prints the replies.
-///
-/// # Errors
-///
-/// If no cluster is running (exit code 69), or it refuses the request.
-pub fn send(line: &str, common: &Common, console: &Console) -> Result<u8, Failure> {
+pub(super) fn send(line: &str, common: &Common, console: &Console) -> Result<u8, Failure> {
     let mut connection = Connection::open(common.out.as_deref())?;
     let mut reply = connection.send(line)?;
     loop {

@@ -1,0 +1,239 @@
+//! Starts a run on any backend, and prints it as it happens. All commands with a cluster of their own share this.
+
+use std::marker::PhantomData;
+use std::path::{Path, PathBuf};
+
+use clap::{Args, ValueEnum};
+use raftlab_cli::console::{
+    Console, fit, for_terminal, known_width, text_width, wrap_paragraphs, wrap_words,
+};
+use raftlab_cli::rundir::{self, RunDir};
+use raftlab_cli::{Common, WriteOut};
+use raftlab_live::directory::{self, PAGE};
+use raftlab_live::processes::{Launcher, Live, etcd::Etcd, hashicorp::Hashicorp, node::Node};
+use raftlab_live::supervise;
+use raftlab_runner::cluster::Cluster;
+use raftlab_runner::record::Entry;
+use raftlab_runner::recording::Listener;
+use raftlab_runner::transcript::{INDENT, Line, Narrator};
+use raftlab_runner::{Report, Setup, Verdict};
+use raftlab_units::Failure;
+
+use super::clean::size;
+
+/// Size in bytes above which the recordings of a verified run are deleted.
+const RUN_BYTES_MAX: u64 = 20_000_000;
+
+/// Environment of the servers: the simulator, or processes on this machine, raftlab's own or those of another system.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, ValueEnum, strum::Display)]
+#[strum(serialize_all = "lowercase")]
+pub enum On {
+    /// Simulator, in virtual time
+    #[default]
+    Sim,
+    /// Processes on this machine, over UDP
+    Udp,
+    /// etcd on this machine
+    Etcd,
+    /// hashicorp/raft, the library of Consul, on this machine
+    Hashicorp,
+}
+
+/// Options that `up`, `run`, `demo` and `random` share.
+#[derive(Clone, Debug, Default, Args)]
+pub struct RunOptions {
+    /// Do not record the servers' inputs (journals): saves disk space, but they cannot be replayed and checked
+    #[arg(long)]
+    pub no_record: bool,
+    /// Keep the servers' data directories, and recordings above 20 MB, even if nothing went wrong
+    #[arg(long)]
+    pub keep_data: bool,
+    /// Additional flags for each server, such as `-- --read-mode lease`: see `raftlab server --help`
+    #[arg(last = true, value_name = "SERVER FLAGS")]
+    pub flags: Vec<String>,
+}
+
+/// A run that a command has prepared, but not yet started.
+#[derive(Clone, Debug)]
+pub struct Start {
+    /// Environment of the servers.
+    pub on: On,
+    /// Settings of the run.
+    pub setup: Setup,
+    keeps_data: bool,
+}
+
+impl On {
+    /// Returns the launcher of the processes. `None` for the simulator.
+    pub fn launcher(self) -> Option<&'static dyn Launcher> {
+        match self {
+            On::Sim => None,
+            On::Udp => Some(&Live::<Node>(PhantomData)),
+            On::Etcd => Some(&Live::<Etcd>(PhantomData)),
+            On::Hashicorp => Some(&Live::<Hashicorp>(PhantomData)),
+        }
+    }
+
+    /// Returns the option `--on` for a command line, after a space. Empty for the simulator, which is the default.
+    pub fn option(self) -> String {
+        if self == On::Sim { String::new() } else { format!(" --on {self}") }
+    }
+}
+
+impl Start {
+    /// Prepares a run. Without a seed, the simulator uses the one for which the scenario was written, and processes get a
+    /// random one.
+    pub fn new(on: On, setup: Setup, seed: Option<u64>) -> Start {
+        let seed = seed.unwrap_or_else(|| if on == On::Sim { setup.seed } else { super::random_seed() });
+        Start { on, setup: Setup { seed, ..setup }, keeps_data: false }
+    }
+
+    /// Applies the options of the command line.
+    #[must_use]
+    pub fn with(mut self, options: &RunOptions) -> Start {
+        let setup = &mut self.setup;
+        if options.no_record {
+            setup.is_recorded = false;
+            setup.command += " --no-record";
+        }
+        if !options.flags.is_empty() {
+            setup.flags.extend_from_slice(&options.flags);
+            setup.command = format!("{} -- {}", setup.command, options.flags.join(" "));
+        }
+        Start { keeps_data: options.keep_data, ..self }
+    }
+
+    /// Returns why the servers cannot run the scenario, such as a fault that cannot be injected. `None` if they can.
+    pub fn why_unsupported(&self) -> Option<String> {
+        self.on.launcher()?.why_unsupported(self.setup.scenario.as_ref()?, &self.setup.flags)
+    }
+
+    /// Checks that this machine has everything that the run needs.
+    pub(super) fn check(&self) -> Result<(), Failure> {
+        if let Some(message) = self.why_unsupported() {
+            return Err(Failure { exit: Verdict::Incomplete.exit(), message });
+        }
+        let Setup { scenario, flags, .. } = &self.setup;
+        self.on.launcher().map_or(Ok(()), |launcher| launcher.check_machine(scenario.as_ref(), flags))
+    }
+
+    /// Carries out the run, and prints its transcript and its verdict. Returns the exit code.
+    pub(crate) fn run(self, common: &Common, console: &Console) -> Result<u8, Failure> {
+        if let Some(why) = self.why_unsupported() {
+            return Ok(print_verdict(Verdict::Incomplete, &why, console));
+        }
+        self.check()?;
+        let scenario = self.setup.scenario.as_ref();
+        let dir = directory(common, scenario.map_or("up", |scenario| &scenario.name))?;
+        let (print, mut narrator) = (printer(common), Narrator::default());
+        if let Some(scenario) = scenario {
+            let marks = "» line of the scenario · ✔ as expected · ✗ fault · + other change";
+            let about = wrap_paragraphs(&scenario.about, 0);
+            print(fit(&format!("{about}\n\nrun     {}\nmarks   {marks}", dir.display())).trim_start());
+        }
+        let listener = move |entry: &Entry| {
+            for line in narrator.tell(entry) {
+                // In a pipe, each fact stays on one line.
+                let text = if known_width().is_some() { wrap_words(&line.text, INDENT) } else { line.text };
+                print(&Line { text, ..line }.to_string());
+            }
+        };
+        let greet = |cluster: &Cluster| {
+            if cluster.run.setup.scenario.is_none() {
+                print(&super::live::first_steps(cluster, &dir));
+            }
+        };
+        let report = self.carry_out(&dir, Box::new(listener), &greet)?;
+        self.trim(&dir, &report);
+        if common.write_out == WriteOut::Json {
+            console.print(&report.json());
+            return Ok(report.verdict.verdict.exit());
+        }
+        report.record.measured.table(text_width()).iter().for_each(|line| print(line));
+        report
+            .verdict
+            .checks
+            .iter()
+            .filter(|check| !check.is_good())
+            .for_each(|check| print(&fit(&format!("  {check}"))));
+        console.print(&format!("report  {}\n", dir.join(PAGE).display()));
+        let exit = print_verdict(report.verdict.verdict, &report.verdict.summary(), console);
+        console.print(&fit(&format!("rerun   {}\n", self.setup.rerun())));
+        Ok(exit)
+    }
+
+    /// Carries out the run without output, as a part of a larger command. Its files go to `dir`, which is created.
+    pub(super) fn run_in(&self, dir: &Path) -> Result<Report, Failure> {
+        self.check()?;
+        fs_err::create_dir_all(dir)?;
+        self.carry_out(dir, Box::new(|_| {}), &|_| {})
+    }
+
+    fn carry_out(
+        &self,
+        dir: &Path,
+        listener: Listener,
+        on_leader: &dyn Fn(&Cluster),
+    ) -> Result<Report, Failure> {
+        let result = match self.on.launcher() {
+            None => supervise::simulate(dir, self.setup.clone(), listener),
+            Some(launcher) => supervise::run(launcher, dir, self.setup.clone(), listener, on_leader),
+        };
+        directory::tidy(dir, self.keeps_data || !result.as_ref().is_ok_and(is_good));
+        result
+    }
+
+    /// Deletes the long recordings of a run that is verified and large.
+    pub(super) fn trim(&self, dir: &Path, report: &Report) {
+        if !self.keeps_data && report.verdict.verdict == Verdict::Verified && size(dir) > RUN_BYTES_MAX {
+            // After an error, the files only take more disk space.
+            let _ = directory::trim(dir, &report.record);
+        }
+    }
+}
+
+/// Returns whether a run went as its scenario says.
+pub fn is_good(report: &Report) -> bool {
+    report.verdict.verdict.exit() == raftlab_units::exit::OK
+}
+
+/// Prints a verdict with its explanation, and returns its exit code.
+pub fn print_verdict(verdict: Verdict, explanation: &str, console: &Console) -> u8 {
+    console.print(&fit(&format!("VERDICT {}\n", verdict.line(explanation, verdict.exit()))));
+    verdict.exit()
+}
+
+/// Returns the function that prints a line of a run in progress. With JSON, stdout is for the report alone.
+fn printer(common: &Common) -> fn(&str) {
+    match common.write_out {
+        _ if common.quiet => |_| {},
+        WriteOut::Json => |text| eprintln!("{}", for_terminal(text)),
+        // A closed pipe must not end the program while it has servers.
+        _ => |text| {
+            _ = std::io::Write::write_all(
+                &mut std::io::stdout(),
+                for_terminal(&format!("{text}\n")).as_bytes(),
+            )
+        },
+    }
+}
+
+/// Creates the directory of a command, and lets `runs/latest` point to it. Returns an absolute path.
+///
+/// # Errors
+///
+/// If the directory contains a run already, or cannot be created.
+pub fn directory(common: &Common, name: &str) -> Result<PathBuf, Failure> {
+    let given = common.out.as_deref();
+    if let Some(dir) = given.filter(|dir| directory::is_run(dir) || dir.join(PAGE).exists()) {
+        return Err(Failure::data(format!(
+            "{} already contains a run: choose another directory",
+            dir.display()
+        )));
+    }
+    let dir = fs_err::canonicalize(RunDir::create(given, name)?.path())?;
+    if given.is_some() {
+        rundir::link_latest(&dir);
+    }
+    Ok(dir)
+}

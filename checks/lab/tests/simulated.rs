@@ -343,7 +343,7 @@ fn failed_expectations_show_the_cluster_state() {
 
 #[test]
 fn impossible_commands_are_errors_and_stop_no_server() {
-    let (exit, text) = run_lines("busy", "load 2 clients\nmeasure put reads 1:1 for 100ms");
+    let (exit, text) = run_lines("busy", "load 2 clients\nmeasure put: 16 clients for 100ms");
     assert_eq!(exit, Some(65), "{text}");
     assert!(text.contains("other clients are working") && text.contains("`stop-load` first"), "{text}");
     let (exit, text) = run_lines("flags", "restart all --read-mode leese");
@@ -352,7 +352,7 @@ fn impossible_commands_are_errors_and_stop_no_server() {
     let (exit, text) = run_lines("nobody", "stop n1\nstop n2\nstop n3\nrestart all");
     assert_eq!(exit, Some(65), "{text}");
     assert!(text.contains("no server is running: `start all` first"), "{text}");
-    let lines = "restart all --read-mode lease\nexpect x = 1 on all within 2s\nmeasure a reads 3:1 clients 2 for 100ms";
+    let lines = "restart all --read-mode lease\nexpect x = 1 on all within 2s\nmeasure a: 2 clients for 100ms reads 3:1";
     let (exit, text) = run_lines("alone", lines);
     assert_eq!(exit, Some(0), "{text}");
     assert!(text.contains("start n3 --read-mode lease") && text.contains("3:1"), "{text}");

@@ -83,7 +83,7 @@ fn a_session_is_limited_by_its_steps_whatever_causes_them() {
         ("/api/run", "up 9 --heartbeat-interval 1us\nwait 900s"),
         ("/api/page", "up 1\nkill n1\nwait 24h"),
         ("/api/break", "up 1\nrestart all --heartbeat-interval 1us\nexpect no leader within 10s"),
-        ("/api/follow", "up 1 --heartbeat-interval 10us\nmeasure m: reads 1:1 clients 1 for 1h"),
+        ("/api/follow", "up 1 --heartbeat-interval 10us\nmeasure m: 1 clients for 1h"),
         ("/api/explorer", "up 1\nskew n1 10000%\nwait 900s"),
     ] {
         let response = server.post(path, &json!({"scenario": scenario, "rule": "persist-vote"}));

@@ -15,7 +15,6 @@ mod follow;
 pub mod hashicorp;
 mod incarnation;
 mod inject;
-mod measure;
 pub mod nemesis;
 pub mod node;
 pub mod parent_death;
@@ -42,11 +41,10 @@ use raftlab_node::operation::Outcome;
 use raftlab_node::role::Role;
 use raftlab_runner::backend::{Backend, JoinMode, LogRepair, Pending, Process, Request};
 use raftlab_runner::cluster::Cluster;
-use raftlab_runner::record::measured::Sample;
 use raftlab_runner::record::{Fact, Samples};
 use raftlab_runner::recording::{Listener, Recording};
 use raftlab_runner::{Journals, Setup};
-use raftlab_scenario::{Expected, Injection, Load, Measure, Proposal, Scenario};
+use raftlab_scenario::{Expected, Injection, Load, Proposal, Scenario};
 use raftlab_units::{Failure, exit};
 use tokio::sync::watch;
 
@@ -483,15 +481,6 @@ impl<S: System> Backend for Processes<S> {
 
     fn cannot_measure(&self) -> Option<String> {
         S::cannot_measure(self)
-    }
-
-    fn measure<'a>(
-        &'a self,
-        measure: &'a Measure,
-        window: u64,
-        missing: Range<u32>,
-    ) -> Pending<'a, Result<Sample, Failure>> {
-        Box::pin(measure::measure(self, measure, window, missing))
     }
 
     fn sleep(&self, time: Duration) -> Pending<'_, ()> {

@@ -5,7 +5,6 @@
 
 use std::fmt;
 use std::net::SocketAddr;
-use std::ops::Range;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
@@ -13,15 +12,23 @@ use raftlab_core::NodeId;
 use raftlab_node::api::StatusDocument;
 use raftlab_node::operation::{Action, Outcome};
 use raftlab_observe::metrics;
-use raftlab_scenario::{Expected, Injection, Load, Measure, Proposal};
+use raftlab_scenario::{Expected, Injection, Load, Proposal};
 pub use raftlab_sim::JoinMode;
 use raftlab_units::Failure;
 
 use crate::record::Journals;
-use crate::record::measured::Sample;
 
 /// A result that may take time. The simulator computes it in virtual time, so it is ready at once.
 pub type Pending<'a, T> = BoxFuture<'a, T>;
+
+/// The work of a server since its start.
+#[derive(Clone, Copy, Debug)]
+pub struct Work {
+    /// Number of AppendEntries messages that it has sent.
+    pub appends: u64,
+    /// Number of its fsyncs.
+    pub syncs: u64,
+}
 
 /// Outcome of a request, and why it failed or why its outcome is unknown.
 pub type Answer = (Outcome, Option<String>);
@@ -192,18 +199,11 @@ pub trait Backend: fmt::Debug + Send + Sync {
         None
     }
 
-    /// Measures throughput and latency. `window` is the number of this measurement, unique in the run. The keys in
-    /// `missing` have no value yet, and are written first.
-    ///
-    /// # Errors
-    ///
-    /// If there is no leader, or no read succeeded.
-    fn measure<'a>(
-        &'a self,
-        measure: &'a Measure,
-        window: u64,
-        missing: Range<u32>,
-    ) -> Pending<'a, Result<Sample, Failure>>;
+    /// Returns the work of a server so far. `None` for real servers: their counters also include the messages of reads that
+    /// are still in progress.
+    fn work(&self, _: NodeId) -> Option<Work> {
+        None
+    }
 
     /// Waits for this duration, in real or virtual time.
     fn sleep(&self, time: Duration) -> Pending<'_, ()>;

@@ -303,7 +303,7 @@ impl Record {
             Fact::Event(event) => self.monitoring.events.push(event),
             Fact::Request(name, client) => _ = self.request_names.insert(client, name),
             Fact::Second(second) => self.monitoring.load.push(second),
-            Fact::Measured(measure, sample) => self.measured.add(&measure, sample),
+            Fact::Measured(measure, sample) => self.measured.add(measure, sample),
             Fact::Panic(panic) => self.panics.push(panic),
             Fact::End { fired, .. } => self.fired = Some(fired),
             _ => {}

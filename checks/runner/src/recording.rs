@@ -17,7 +17,6 @@ use raftlab_units::suggest::unknown;
 use self::clients::Clients;
 pub use self::clients::{LoadListener, REQUEST_TIMEOUT, Tally};
 pub use self::fired::FaultCounts;
-use crate::cluster::measure::Measuring;
 use crate::record::{Change, ChangeKind, Entry, Fact, Record, ServerFailure, Setup};
 
 /// Interval between two samples of a server's status and metrics, in microseconds.
@@ -46,7 +45,6 @@ struct State {
     is_ending: bool,
     fault_counts: FaultCounts,
     pages: BTreeMap<String, String>,
-    measuring: Measuring,
 }
 
 impl Recording {
@@ -61,7 +59,6 @@ impl Recording {
             is_ending: false,
             fault_counts: FaultCounts::default(),
             pages: BTreeMap::new(),
-            measuring: Measuring::default(),
         };
         Recording { setup, clock, state: Mutex::new(state), clients: Mutex::default() }
     }
@@ -179,11 +176,6 @@ impl Recording {
     /// Returns the last metrics of each server.
     pub fn pages(&self) -> MappedMutexGuard<'_, BTreeMap<String, String>> {
         MutexGuard::map(self.state.lock(), |state| &mut state.pages)
-    }
-
-    /// Returns the state of the measurements.
-    pub fn measuring(&self) -> MappedMutexGuard<'_, Measuring> {
-        MutexGuard::map(self.state.lock(), |state| &mut state.measuring)
     }
 
     /// Ends the run, and takes its record. What is recorded later is lost.

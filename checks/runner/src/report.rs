@@ -90,7 +90,7 @@ impl Report {
             "failovers": analysis.failovers,
             "clients": analysis.clients,
             "configurations": analysis.configurations,
-            "reads": analysis.measured.as_ref().map(|measured| &measured.rows),
+            "measurements": record.measured.rows,
             "figures": self.replay.as_ref().map(|replay| &replay.figures),
         });
         format!("{document:#}\n")

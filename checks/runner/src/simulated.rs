@@ -6,13 +6,11 @@
 mod advance;
 mod clients;
 pub mod host_bugs;
-mod measure;
 pub mod spec;
 pub mod workers;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -25,7 +23,7 @@ use raftlab_node::api::StatusDocument;
 use raftlab_node::chaos::{Direction, DiskFault, LinkFault};
 use raftlab_node::load::STOP_TIMEOUT;
 use raftlab_node::replica::Observer;
-use raftlab_scenario::{DataFault, Injection, Load, Measure, Proposal};
+use raftlab_scenario::{DataFault, Injection, Load, Proposal};
 pub use raftlab_sim::server::CLUSTER;
 use raftlab_sim::server::Server;
 use raftlab_sim::{ClientId, ClientRequest, ClientResponse, Durations, JoinMode, World, WorldObserver};
@@ -34,10 +32,9 @@ use raftlab_units::{Failure, micros};
 use self::advance::Inner;
 use self::clients::Crew;
 use self::workers::request;
-use crate::backend::{Backend, LogRepair, Pending, Request, ready};
+use crate::backend::{Backend, LogRepair, Pending, Request, Work, ready};
 use crate::cluster::Cluster;
 use crate::play::play;
-use crate::record::measured::Sample;
 use crate::record::{Fact, Journals, Run, Setup};
 use crate::recording::{Listener, Recording};
 
@@ -115,7 +112,6 @@ pub fn cluster(setup: Setup, listener: Listener, steps_max: u64) -> Result<Clust
         operator: world.client(None),
         world,
         crew: None,
-        measured: None,
         requests: BTreeMap::new(),
         sample_at: 0,
         stops: 0,
@@ -376,14 +372,12 @@ impl Backend for Simulated {
         ready(())
     }
 
-    fn measure<'a>(
-        &'a self,
-        measure: &'a Measure,
-        window: u64,
-        missing: Range<u32>,
-    ) -> Pending<'a, Result<Sample, Failure>> {
-        let plan = crate::cluster::measure::plan(measure, self.run.setup.seed.wrapping_add(window));
-        ready(self.fill(&plan, missing).and_then(|()| self.measure_window(measure, &plan)))
+    fn work(&self, server: NodeId) -> Option<Work> {
+        let inner = self.inner();
+        let server = inner.world.server(server)?;
+        let sent = server.traffic.sent_by_kind();
+        let appends = sent.filter(|(kind, _)| *kind == "append_entries").map(|(_, count)| count).sum();
+        Some(Work { appends, syncs: server.syncs.counts().buckets.iter().sum() })
     }
 
     fn sleep(&self, time: Duration) -> Pending<'_, ()> {

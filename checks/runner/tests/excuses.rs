@@ -127,7 +127,7 @@ fn no_other_client_reaches_a_simulated_cluster() {
 
 #[test]
 fn the_keys_of_a_measurement_can_be_read() {
-    let lines = "measure a reads 1:1 clients 2 keys 1 for 100ms\nget measure/0 as read\nwait 1s";
+    let lines = "measure a: 2 clients for 100ms keys 1\nget measure/0 as read\nwait 1s";
     assert_eq!(verdict(&run(&format!("up 3\n{START}{lines}\n"))), Verdict::Verified);
 }
 

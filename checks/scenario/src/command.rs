@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::fault::FAULTS;
 use crate::words::{Form, Parsed, Time, Words, option};
-use crate::{Expect, Fault, Measure, Mistake, SERVERS_MAX, Target, measure};
+use crate::{Expect, Fault, Mistake, SERVERS_MAX, Target};
 
 /// Start of the keys that a load uses.
 pub const KEY_PREFIX: &str = "load/";
@@ -69,6 +69,16 @@ pub struct Load {
     pub rate: Option<u32>,
 }
 
+/// A load whose throughput and latency are measured. Those with the same name, ratio and number of clients are samples of
+/// one row.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Measure {
+    /// Name, such as `lease`.
+    pub name: String,
+    /// Load, with a duration and with reads.
+    pub load: Load,
+}
+
 /// One request of a client.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Operate {
@@ -126,7 +136,7 @@ pub const COMMANDS: &[Form<Command>] = &[
     Form(
         "load 8 clients [for 10s] [reads 1:1] [keys 16] [rate 500]",
         "starts clients that send requests while the scenario continues; `rate` is the maximum per second, for all together",
-        load,
+        |words| load(words).map(Command::Load),
     ),
     Form("stop-load", "stops the clients", |_| Ok(Command::StopLoad)),
     Form("wait 3s", "waits", |words| words.time().map(Command::Wait)),
@@ -139,10 +149,10 @@ pub const COMMANDS: &[Form<Command>] = &[
         operate(words.word("a key")?, None, words)
     }),
     Form(
-        "measure NAME: reads 10:1 [clients 16] [keys 64] for 1s",
-        "measures throughput and latency; each client sends its next request after a response. NAME is only a label: \
+        "measure NAME: 8 clients for 1s [reads 1:1] [keys 16]",
+        "runs a load to its end, and measures its throughput and latency. NAME is only a label: \
          measurements with the same name, ratio and number of clients are samples of one row",
-        |words| measure::measure(words).map(Command::Measure),
+        measure,
     ),
     Form(
         "restart all [SERVER FLAGS…]",
@@ -242,24 +252,28 @@ impl Default for Load {
     }
 }
 
-fn load(words: &mut Words<'_>) -> Parsed<Command> {
+fn load(words: &mut Words<'_>) -> Parsed<Load> {
     let mut load = Load { clients: words.number("a number of clients", 1..=1000)?, ..Load::default() };
     words.keyword(&["clients", "client"])?;
     words.options(&["for", "reads", "keys", "rate"], |name, words| {
         match name {
             "for" => load.lasts = Some(words.time()?),
-            "reads" => load.reads = reads(words)?,
+            "reads" => load.reads = words.value("a read:write ratio (such as 1:1 or 9:1)", ratio)?,
             "keys" => load.keys = words.number("a number of keys", 1..=10_000)?,
             _ => load.rate = Some(words.number("a number of operations a second", 1..=1_000_000)?),
         }
         Ok(())
     })?;
-    Ok(Command::Load(load))
+    Ok(load)
 }
 
-/// Parses a ratio of reads to writes.
-pub fn reads(words: &mut Words<'_>) -> Parsed<(u32, u32)> {
-    words.value("a read:write ratio (such as 1:1 or 9:1)", ratio)
+fn measure(words: &mut Words<'_>) -> Parsed<Command> {
+    let name = words.word("a name for the measurement")?.trim_end_matches(':').to_string();
+    match load(words)? {
+        Load { lasts: None | Some(Duration::ZERO), .. } => Err(words.missing("`for` and a time above 0")),
+        Load { reads: (0, _), .. } => Err(words.missing("a ratio with reads")),
+        load => Ok(Command::Measure(Measure { name, load })),
+    }
 }
 
 /// Parses `9:1`, a ratio of reads to writes that are not both 0.
@@ -287,19 +301,24 @@ fn name(words: &mut Words<'_>, default: &str) -> Parsed<String> {
     if words.take("as") { words.word("a name") } else { Ok(default.to_string()) }
 }
 
+impl fmt::Display for Load {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Load { clients, lasts, reads: (reads, writes), keys, rate } = self;
+        let (lasts, rate) = (option("for", lasts.map(Time)), option("rate", *rate));
+        write!(f, "{clients} clients{lasts} reads {reads}:{writes} keys {keys}{rate}")
+    }
+}
+
 impl fmt::Display for Command {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let spaced = |flags: &[String]| flags.iter().flat_map(|flag| [" ", flag]).collect::<String>();
         let named = |name: &str, default: &str| option("as", (name != default).then_some(name));
         match self {
             Command::Up { servers, flags } => write!(f, "up {servers}{}", spaced(flags)),
-            Command::Load(Load { clients, lasts, reads: (reads, writes), keys, rate }) => {
-                let (lasts, rate) = (option("for", lasts.map(Time)), option("rate", *rate));
-                write!(f, "load {clients} clients{lasts} reads {reads}:{writes} keys {keys}{rate}")
-            }
+            Command::Load(load) => write!(f, "load {load}"),
             Command::StopLoad => f.write_str("stop-load"),
             Command::Wait(time) => write!(f, "wait {}", Time(*time)),
-            Command::Measure(measure) => measure.fmt(f),
+            Command::Measure(Measure { name, load }) => write!(f, "measure {name}: {load}"),
             Command::Restart { flags } => write!(f, "restart all{}", spaced(flags)),
             Command::Fault(fault) => fault.fmt(f),
             Command::Try(fault) => write!(f, "try {fault}"),

@@ -22,7 +22,6 @@ mod expect;
 mod fault;
 mod generate;
 pub mod library;
-mod measure;
 mod script;
 mod soak;
 mod words;
@@ -31,12 +30,11 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-pub use self::command::{Command, KEY_PREFIX, Load, Member, Operate, Violation};
+pub use self::command::{Command, KEY_PREFIX, Load, Measure, Member, Operate, Violation};
 pub use self::error::{Mistake, ScenarioError};
 pub use self::expect::{Expect, Expected, ExpectedOutcome};
 pub use self::fault::{DataFault, Fault, Injection, Proposal, Target};
 pub use self::generate::{Faults, Random};
-pub use self::measure::Measure;
 pub use self::script::Script;
 pub use self::soak::soak;
 pub use self::words::Time;

@@ -1,22 +1,22 @@
-//! Measurements: clients send requests in a closed loop for a while, and the result is one sample.
+//! Measurements: a measurement is a named window of a load, and its result is one sample.
 //!
-//! These operations are not in the history. A window of a second holds tens of thousands of them, on keys that no other
+//! Its operations are not in the history. A window of a second holds tens of thousands of them, on keys that no other
 //! client writes (`measure/…`). To judge them would take longer than the run, and to record them would slow down what
 //! is measured. The journals contain them as usual.
 
-use std::fmt;
-use std::ops::Range;
 use std::time::Duration;
 
-use raftlab_node::load::{Mix, Plan, Report};
-use raftlab_scenario::Measure;
-use raftlab_units::format::{float, latency};
-use raftlab_units::{Failure, exit};
+use raftlab_node::load::Report;
+use raftlab_scenario::{Load, Measure};
+use raftlab_units::format::float;
+use raftlab_units::{Failure, exit, micros};
 
-use super::view::View;
+use super::Cluster;
+use crate::backend::Work;
+use crate::record::Fact;
 use crate::record::measured::{Costs, Sample};
 
-/// Start of the keys that measurements use. Their operations are not in the history.
+/// Start of the keys that measurements use.
 pub const KEY_PREFIX: &str = "measure/";
 
 /// Length of a value in bytes.
@@ -26,82 +26,92 @@ pub const VALUE_BYTES: usize = 256;
 /// and operations are not counted.
 const WARM_UP_PARTS: u32 = 10;
 
-/// The measurements of a run so far.
-#[derive(Debug, Default)]
-pub struct Measuring {
-    windows: u64,
-    /// Number of keys that have a value. Keys are written before they are read, because reading a missing key takes
-    /// less time.
-    filled: u32,
-}
+/// Interval at which the end of a window's last requests is polled.
+const POLL: Duration = Duration::from_millis(1);
 
-impl Measuring {
-    /// Starts a measurement window. Returns its number, and the keys that have no value yet.
-    pub fn begin(&mut self, measure: &Measure) -> (u64, Range<u32>) {
-        self.windows += 1;
-        (self.windows, self.filled..measure.keys)
-    }
-
-    /// Notes that a window has ended.
-    pub fn end(&mut self, measure: &Measure) {
-        self.filled = self.filled.max(measure.keys);
-    }
-}
-
-/// Returns the length of the warm-up before the window.
-pub fn warm_up(measure: &Measure) -> Duration {
-    measure.lasts / WARM_UP_PARTS
-}
-
-/// Returns the plan of a window for the load generator.
-pub fn plan(measure: &Measure, seed: u64) -> Plan {
-    let Measure { clients, reads, keys, .. } = *measure;
-    let mix = Mix::Puts { value_bytes: VALUE_BYTES };
-    Plan {
-        clients: 0..clients.into(),
-        keys: keys.into(),
-        key_prefix: KEY_PREFIX,
-        reads,
-        mix,
-        rate: None,
-        seed,
-    }
-}
-
-/// Returns the sample of a window. `view` shows the servers after it.
+/// Measures throughput and latency, and records the sample.
+///
+/// The cost of reads is only counted in windows without writes, because the rounds and syncs of writes cannot be told
+/// apart. Idle servers work, too: they send heartbeats and renew leases. So the leader's work is first counted in an idle
+/// window of the same length, and subtracted.
 ///
 /// # Errors
 ///
-/// If no read succeeded.
-pub fn sample(report: &Report, view: &View, costs: Option<Costs>) -> Result<Sample, Failure> {
-    let failed = report.failed();
-    if report.reads.count() == 0 {
+/// If other clients are working, or no read succeeded.
+pub async fn measure(cluster: &Cluster, measure: &Measure) -> Result<(), Failure> {
+    let (Cluster { run, backend, .. }, load) = (cluster, &measure.load);
+    if run.has_load() {
+        return Err(Failure::data(
+            "other clients are working, and would falsify the result: `stop-load` first",
+        ));
+    }
+    if let Some(why) = backend.cannot_measure() {
+        run.add(Fact::Note(format!("skipped: {why}")));
+        return Ok(());
+    }
+    // Reading a missing key takes less time, so new keys are written first.
+    if !run.record().measured.rows.iter().any(|row| row.load.keys >= load.keys) {
+        window(cluster, &Load { reads: (0, 1), ..load.clone() }, || None).await?;
+    }
+    let leader = cluster.look().await.leader();
+    let work = || backend.work(leader.filter(|_| load.reads.1 == 0)?);
+    let before = work();
+    if before.is_some() {
+        backend.sleep(load.lasts.unwrap_or_default()).await;
+    }
+    let idle = since(before, work());
+    let (report, busy) = window(cluster, load, work).await?;
+    let (view, reads, failed) = (cluster.look().await, report.reads.count(), report.failed());
+    if reads == 0 {
         let message =
             format!("nothing was measured: no read succeeded in this window, and {failed} operations failed");
         return Err(Failure { exit: exit::UNREACHABLE, message });
     }
-    Ok(Sample {
+    let followers = view.of_leader().map_or(0, |leader| leader.members.members.len() as u64 - 1);
+    let per_read = |busy, idle| (float(busy) - float(idle)) / float(reads);
+    // If the leader changed, its work is not comparable.
+    let costs = busy.zip(idle).filter(|_| view.leader() == leader).map(|(busy, idle)| Costs {
+        rounds_per_read: per_read(busy.appends, idle.appends) / float(followers.max(1)),
+        fsyncs_per_read: per_read(busy.syncs, idle.syncs),
+    });
+    let sample = Sample {
         operations_per_second: report.per_second(),
-        read_p50_us: (report.reads.percentile_ms(50.0) * 1000.0).round(),
-        read_p99_us: (report.reads.percentile_ms(99.0) * 1000.0).round(),
-        fsync_p50_us: float(view.of_leader().map_or(0, |leader| leader.fsync_p50_us)),
+        read_p50_ms: report.reads.percentile_ms(50.0),
+        read_p99_ms: report.reads.percentile_ms(99.0),
+        fsync_p50_ms: float(view.of_leader().map_or(0, |leader| leader.fsync_p50_us)) / 1000.0,
         costs,
         failed,
+    };
+    run.add(Fact::Measured(measure.clone(), sample));
+    Ok(())
+}
+
+/// Runs a load to its end. Returns its results after the warm-up, and how much `work` grew in that time.
+async fn window(
+    cluster: &Cluster,
+    load: &Load,
+    work: impl Fn() -> Option<Work>,
+) -> Result<(Report, Option<Work>), Failure> {
+    let (Cluster { run, backend, .. }, duration) = (cluster, load.lasts.unwrap_or_default());
+    let warm_up = duration / WARM_UP_PARTS;
+    run.swap_window(Some(Report::new(run.now() + micros(warm_up))));
+    let load = Load { lasts: Some(warm_up + duration), ..load.clone() };
+    crate::play::act::start_load(cluster, &load, Box::new(|_| {}))
+        .inspect_err(|_| _ = run.swap_window(None))?;
+    backend.sleep(warm_up).await;
+    let before = work();
+    backend.sleep(duration).await;
+    while run.has_load() {
+        backend.sleep(POLL).await;
+    }
+    Ok((run.swap_window(None).unwrap_or_else(|| Report::new(0)), since(before, work())))
+}
+
+/// Returns the work between two counts. `None` if one is missing, or the server restarted between them.
+fn since(before: Option<Work>, after: Option<Work>) -> Option<Work> {
+    let (before, after) = before.zip(after)?;
+    Some(Work {
+        appends: after.appends.checked_sub(before.appends)?,
+        syncs: after.syncs.checked_sub(before.syncs)?,
     })
-}
-
-/// Returns the error for a key that could not be written before the measurement began.
-pub fn not_filled(reason: &dyn fmt::Display) -> Failure {
-    Failure {
-        exit: exit::UNREACHABLE,
-        message: format!("cannot write the keys for the measurement: {reason}"),
-    }
-}
-
-impl fmt::Display for Sample {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Sample { operations_per_second, read_p50_us, read_p99_us, failed, .. } = self;
-        let (p50, p99) = (latency(*read_p50_us), latency(*read_p99_us));
-        write!(f, "{operations_per_second:.0}/s · {failed} failed · read p50 {p50} · p99 {p99}")
-    }
 }

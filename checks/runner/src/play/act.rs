@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use raftlab_node::operation::Action;
-use raftlab_scenario::{Command, Load, Measure, Operate};
+use raftlab_scenario::{Command, Load, Operate};
 use raftlab_units::Failure;
 
 use super::members;
@@ -35,7 +35,7 @@ pub async fn carry_out(cluster: &Cluster, command: &Command) -> Result<(), Failu
         Command::Load(load) => start_load(cluster, load, Box::new(|_| {}))?,
         Command::StopLoad => cluster.backend.stop_load().await,
         Command::Wait(time) => cluster.backend.sleep(*time).await,
-        Command::Measure(measure) => self::measure(cluster, measure).await?,
+        Command::Measure(measure) => crate::cluster::measure::measure(cluster, measure).await?,
         Command::Restart { flags } => restart(cluster, flags).await?,
         Command::Operate(operate) => submit(cluster, operate).await?,
         Command::Up { .. } | Command::Expect(_) | Command::Violates(_) | Command::Down => {
@@ -82,23 +82,6 @@ pub async fn request(cluster: &Cluster, operate: &Operate) -> Result<Answer, Fai
             None => cluster.backend.sleep(POLL).await,
         }
     }
-}
-
-async fn measure(cluster: &Cluster, measure: &Measure) -> Result<(), Failure> {
-    if cluster.run.has_load() {
-        return Err(Failure::data(
-            "other clients are working, and would falsify the result: `stop-load` first",
-        ));
-    }
-    if let Some(why) = cluster.backend.cannot_measure() {
-        cluster.run.add(Fact::Note(format!("skipped: {why}")));
-        return Ok(());
-    }
-    let (window, missing) = cluster.run.measuring().begin(measure);
-    let sample = cluster.backend.measure(measure, window, missing).await?;
-    cluster.run.measuring().end(measure);
-    cluster.run.add(Fact::Measured(measure.clone(), sample));
-    Ok(())
 }
 
 /// Restarts all servers with other flags.

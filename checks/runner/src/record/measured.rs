@@ -3,27 +3,32 @@
 //! A sample is a time window in which clients work in a closed loop. Windows of a run are far enough apart to be
 //! independent. Operations within a window are not, so confidence intervals are computed over windows.
 
-mod interval;
-mod table;
+use std::fmt;
 
+use raftlab_scenario::{Load, Measure};
+use raftlab_units::format::{float, grouped, latency};
 use serde::{Deserialize, Serialize};
 
-use raftlab_scenario::Measure;
+/// Student's t for 95 %, by degrees of freedom from 1 on. The last one is an upper bound for all others.
+const T_95: [f64; 30] = [
+    12.706, 4.303, 3.182, 2.776, 2.571, 2.447, 2.365, 2.306, 2.262, 2.228, 2.201, 2.179, 2.160, 2.145, 2.131,
+    2.120, 2.110, 2.101, 2.093, 2.086, 2.080, 2.074, 2.069, 2.064, 2.060, 2.056, 2.052, 2.048, 2.045, 2.042,
+];
 
-pub use self::interval::Interval;
-pub use self::table::{HEAD, whole};
+/// Columns that a narrow table lacks, the least important first: n, fsync p50, read p99, and read p50.
+const LEAST_IMPORTANT: [usize; 4] = [3, 7, 6, 5];
 
 /// Result of one measurement window.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Sample {
     /// Successful reads and writes per second.
     pub operations_per_second: f64,
-    /// Median read latency in microseconds.
-    pub read_p50_us: f64,
-    /// 99th percentile of the read latency, in microseconds.
-    pub read_p99_us: f64,
-    /// Median latency of the leader's latest fsyncs at the end of the window, in microseconds.
-    pub fsync_p50_us: f64,
+    /// Median read latency in milliseconds.
+    pub read_p50_ms: f64,
+    /// 99th percentile of the read latency, in milliseconds.
+    pub read_p99_ms: f64,
+    /// Median latency of the leader's latest fsyncs at the end of the window, in milliseconds.
+    pub fsync_p50_ms: f64,
     /// Message rounds and fsyncs per read. `None` for real processes, and if clients also wrote.
     pub costs: Option<Costs>,
     /// Operations that failed or have an unknown outcome.
@@ -39,88 +44,120 @@ pub struct Costs {
     pub fsyncs_per_read: f64,
 }
 
-/// All samples, grouped by what they measure.
+/// All samples of a run.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Measured(Vec<(Subject, Vec<Sample>)>);
-
-/// The parameters of a measurement.
-#[derive(Clone, Debug, PartialEq, Eq)]
-struct Subject {
-    name: String,
-    reads: (u32, u32),
-    clients: u32,
-}
-
-/// Results of all measurements of a run.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Document {
-    /// A row for each measurement.
+pub struct Measured {
+    /// A row for each name, ratio and number of clients.
     pub rows: Vec<Row>,
 }
 
-/// Result of a measurement. Intervals are computed over its windows.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+/// The samples of one measurement.
+#[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Row {
     /// Name of the measurement.
     pub name: String,
-    /// Reads in the ratio of reads to writes: 10 in 10:1.
-    pub reads: u32,
-    /// Writes in the ratio of reads to writes: 1 in 10:1.
-    pub writes: u32,
-    /// Number of concurrent clients.
-    pub clients: u32,
-    /// Successful reads and writes per second.
-    pub operations_per_second: Interval,
-    /// Median read latency in microseconds, averaged over all measurement windows.
-    pub read_p50_us: Interval,
-    /// 99th percentile of the read latency in microseconds, averaged over all measurement windows.
-    pub read_p99_us: Interval,
-    /// Median latency of the leader's latest fsyncs at the end of a window, in microseconds.
-    pub fsync_p50_us: Interval,
-    /// Message rounds per read. Only for simulated windows without writes.
-    pub rounds_per_read: Option<Interval>,
-    /// Fsyncs of the leader's disk per read. Only for simulated windows without writes.
-    pub fsyncs_per_read: Option<Interval>,
-    /// Operations of all windows that failed or have an unknown outcome.
-    pub failed: u64,
+    /// Load of its first window.
+    pub load: Load,
+    /// A sample for each window.
+    pub samples: Vec<Sample>,
+}
+
+/// The mean of some samples, and its 95 % confidence interval. Samples are assumed to be independent and normally
+/// distributed.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Interval {
+    /// The mean.
+    pub mean: f64,
+    /// Half of the interval's width. `None` for a single sample.
+    pub half: Option<f64>,
 }
 
 impl Measured {
     /// Adds the sample of a window.
-    pub fn add(&mut self, measure: &Measure, sample: Sample) {
-        let Measure { name, reads, clients, .. } = measure;
-        let subject = Subject { name: name.clone(), reads: *reads, clients: *clients };
-        match self.0.iter_mut().find(|(known, _)| *known == subject) {
-            Some((_, samples)) => samples.push(sample),
-            None => self.0.push((subject, vec![sample])),
+    pub fn add(&mut self, Measure { name, load }: Measure, sample: Sample) {
+        let is_same = |row: &&mut Row| {
+            (&row.name, row.load.reads, row.load.clients) == (&name, load.reads, load.clients)
+        };
+        match self.rows.iter_mut().find(is_same) {
+            Some(row) => row.samples.push(sample),
+            None => self.rows.push(Row { name, load, samples: vec![sample] }),
         }
     }
 
-    /// Returns the results. `None` if nothing was measured.
-    pub fn document(&self) -> Option<Document> {
-        let rows: Vec<_> = self.0.iter().map(|(subject, samples)| row(subject, samples)).collect();
-        (!rows.is_empty()).then(|| Document { rows })
+    /// Returns the lines of a table with each mean, and half of its confidence interval. If the table is wider than
+    /// `width`, it has fewer columns. Without samples it has no lines.
+    pub fn table(&self, width: usize) -> Vec<String> {
+        let Some(head) = self.rows.first().map(|row| row.cells().map(|(title, _)| title.to_string())) else {
+            return Vec::new();
+        };
+        let rows: Vec<_> =
+            [head].into_iter().chain(self.rows.iter().map(|row| row.cells().map(|(_, cell)| cell))).collect();
+        let wide = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
+        let mut columns: Vec<_> = (1..rows[0].len()).collect();
+        for least in LEAST_IMPORTANT {
+            if wide(0) + columns.iter().map(|column| wide(*column) + 2).sum::<usize>() > width {
+                columns.retain(|column| *column != least);
+            }
+        }
+        let lines = rows.iter().map(|row| {
+            let numbers = columns.iter().map(|column| format!("  {:>1$}", row[*column], wide(*column)));
+            format!("{:1$}", row[0], wide(0)) + &numbers.collect::<String>()
+        });
+        lines.collect()
     }
 }
 
-fn row(subject: &Subject, samples: &[Sample]) -> Row {
-    let Subject { name, reads: (reads, writes), clients } = subject.clone();
-    let of = |value: fn(&Sample) -> f64| Interval::of(samples.iter().map(value));
-    let cost = |value: fn(&Costs) -> f64| {
-        let counted: Vec<_> = samples.iter().filter_map(|sample| sample.costs.as_ref().map(value)).collect();
-        (!counted.is_empty()).then(|| Interval::of(counted))
-    };
-    Row {
-        name,
-        reads,
-        writes,
-        clients,
-        operations_per_second: of(|sample| sample.operations_per_second),
-        read_p50_us: of(|sample| sample.read_p50_us),
-        read_p99_us: of(|sample| sample.read_p99_us),
-        fsync_p50_us: of(|sample| sample.fsync_p50_us),
-        rounds_per_read: cost(|costs| costs.rounds_per_read),
-        fsyncs_per_read: cost(|costs| costs.fsyncs_per_read),
-        failed: samples.iter().map(|sample| sample.failed).sum(),
+impl Row {
+    /// Returns the interval of a figure over all windows that have it. `None` if none has.
+    pub fn interval(&self, figure: fn(&Sample) -> Option<f64>) -> Option<Interval> {
+        Interval::of(&self.samples.iter().filter_map(figure).collect::<Vec<_>>())
     }
+
+    /// Returns the cells of the row, each with the title of its column.
+    fn cells(&self) -> [(&'static str, String); 10] {
+        let cell = |figure, write: fn(f64) -> String| match self.interval(figure) {
+            Some(Interval { mean, half: Some(half) }) => format!("{} ± {}", write(mean), write(half)),
+            Some(Interval { mean, half: None }) => write(mean),
+            None => "–".into(),
+        };
+        // Adding 0 turns -0 into 0.
+        let fraction = |value: f64| format!("{:.3}", (value * 1000.0).round() / 1000.0 + 0.0);
+        [
+            ("measured", self.name.clone()),
+            ("reads:writes", format!("{}:{}", self.load.reads.0, self.load.reads.1)),
+            ("clients", self.load.clients.to_string()),
+            ("n", self.samples.len().to_string()),
+            ("operations/s", cell(|sample| Some(sample.operations_per_second), whole)),
+            ("read p50, ms", cell(|sample| Some(sample.read_p50_ms), fraction)),
+            ("read p99, ms", cell(|sample| Some(sample.read_p99_ms), fraction)),
+            ("fsync p50, ms", cell(|sample| Some(sample.fsync_p50_ms), fraction)),
+            ("rounds/read", cell(|sample| Some(sample.costs?.rounds_per_read), fraction)),
+            ("fsyncs/read", cell(|sample| Some(sample.costs?.fsyncs_per_read), fraction)),
+        ]
+    }
+}
+
+impl Interval {
+    /// Computes the interval. `None` without samples.
+    pub fn of(samples: &[f64]) -> Option<Interval> {
+        let (degrees, count) = (samples.len().checked_sub(1)?, float(samples.len() as u64));
+        let mean = samples.iter().sum::<f64>() / count;
+        let squares: f64 = samples.iter().map(|sample| (sample - mean).powi(2)).sum();
+        let half = (degrees > 0)
+            .then(|| T_95[degrees.min(T_95.len()) - 1] * (squares / (count - 1.0) / count).sqrt());
+        Some(Interval { mean, half })
+    }
+}
+
+impl fmt::Display for Sample {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let [p50, p99] = [self.read_p50_ms, self.read_p99_ms].map(|ms| latency(ms * 1000.0));
+        write!(f, "{:.0}/s · {} failed · read p50 {p50} · p99 {p99}", self.operations_per_second, self.failed)
+    }
+}
+
+/// Formats a rate as a whole number with thousands separators.
+#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a rate, which is at least 0")]
+pub fn whole(value: f64) -> String {
+    grouped(value.max(0.0).round() as u64)
 }

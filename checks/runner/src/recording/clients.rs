@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use raftlab_node::load::Plan;
+use raftlab_node::load::{Mix, Plan, Report};
 use raftlab_node::operation::{Action, Operation, Outcome};
 use raftlab_node::syncs::percentile;
 use raftlab_observe::Second;
@@ -15,6 +15,7 @@ use raftlab_units::Failure;
 
 use super::Recording;
 use crate::backend::{Answer, Request};
+use crate::cluster::measure;
 use crate::record::Fact;
 
 /// Time that a client keeps trying one request.
@@ -28,6 +29,8 @@ pub type LoadListener = Box<dyn FnMut(&Second) + Send>;
 pub(super) struct Clients {
     /// Listener of the current load. `None` while there is no load.
     load: Option<LoadListener>,
+    /// Results of the current load, if it is a measurement.
+    window: Option<Report>,
     /// Number of clients so far.
     count: u64,
     done: u64,
@@ -67,7 +70,19 @@ impl Recording {
 
     /// Returns the plan of a load whose clients get the next unused numbers.
     pub fn plan(&self, load: &Load) -> Plan {
-        load.plan(self.reserve_clients(load.clients.into()), self.setup.seed)
+        let plan = load.plan(self.reserve_clients(load.clients.into()), self.setup.seed);
+        let mix = Mix::Puts { value_bytes: measure::VALUE_BYTES };
+        if self.clients.lock().window.is_some() {
+            Plan { key_prefix: measure::KEY_PREFIX, mix, ..plan }
+        } else {
+            plan
+        }
+    }
+
+    /// Opens or closes the window of a measurement, and returns the previous one. While one is open, the operations of
+    /// a load are counted in it, and not recorded.
+    pub fn swap_window(&self, window: Option<Report>) -> Option<Report> {
+        std::mem::replace(&mut self.clients.lock().window, window)
     }
 
     /// Reserves consecutive numbers for this many new clients. Returns the first number.
@@ -77,8 +92,15 @@ impl Recording {
         clients.count - count
     }
 
-    /// Records an operation that has ended.
+    /// Records an operation of a load that has ended.
     pub fn add_operation(&self, operation: Operation) {
+        if let Some(window) = &mut self.clients.lock().window {
+            return window.count(&operation, None);
+        }
+        self.add_to_history(operation);
+    }
+
+    fn add_to_history(&self, operation: Operation) {
         if operation.is_done() {
             let mut clients = self.clients.lock();
             clients.last_done_start_us = clients.last_done_start_us.max(operation.start_us);
@@ -109,10 +131,11 @@ impl Recording {
 
     /// Records the counts of one second of a load.
     pub fn add_second(&self, second: Second) {
-        if let Some(listener) = &mut self.clients.lock().load {
+        let clients = &mut *self.clients.lock();
+        if let (Some(listener), None) = (&mut clients.load, &clients.window) {
             listener(&second);
+            self.add(Fact::Second(second));
         }
-        self.add(Fact::Second(second));
     }
 
     /// Notes that all clients of the load have stopped.
@@ -152,7 +175,7 @@ impl Recording {
         drop(clients);
         if let Some((client, key, action)) = operation {
             let operation = Operation::new(client, key, action, (start_us, end_us), outcome);
-            self.add_operation(Operation { reason, ..operation });
+            self.add_to_history(Operation { reason, ..operation });
         }
     }
 

@@ -9,7 +9,7 @@ use serde::Serialize;
 use super::configurations::{Configuration, configurations};
 use super::failovers::{Failover, failovers};
 use crate::record::fault_windows::{FaultWindow, fault_windows};
-use crate::record::{Change, Record, measured};
+use crate::record::{Change, Record};
 use crate::simulated::spec;
 
 /// Maximum number of single requests that are shown of a run without a scenario.
@@ -32,8 +32,6 @@ pub struct Analysis {
     pub clients: Clients,
     /// Single requests, each with the name that `expect` uses for it.
     pub requests: Vec<(String, Operation)>,
-    /// Results of measurements, if there were any.
-    pub measured: Option<measured::Document>,
     /// Configurations, ordered by their index in the log.
     pub configurations: Vec<Configuration>,
     /// Total time with a leader, in microseconds.
@@ -121,7 +119,6 @@ impl Analysis {
                 .collect(),
             clients: clients(record),
             requests,
-            measured: record.measured.document(),
             configurations,
             led_us: since_first.saturating_sub(gaps.iter().map(|gap| gap.us()).sum()),
             longest_leaderless_us: gaps.into_iter().map(Span::us).max().unwrap_or(0),

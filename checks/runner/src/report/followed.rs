@@ -44,15 +44,15 @@ pub fn results(record: &Record, analysis: &Analysis, replay: Option<&Replay>) ->
         }
         _ => None,
     };
-    let median = |row: &Row| latency(row.read_p50_us.mean);
-    let rate = |row: &Row| whole(row.operations_per_second.mean);
+    let median = |row: &Row| Some(latency(row.interval(|sample| Some(sample.read_p50_ms))?.mean * 1000.0));
+    let rate = |row: &Row| Some(whole(row.interval(|sample| Some(sample.operations_per_second))?.mean));
     let expects_truncation =
         expected(record).any(|(_, expect)| matches!(expect.what, Expected::Truncated(_)));
     let (truncated, side_effect) = if expects_truncation { (truncated, None) } else { (None, truncated) };
     let (steady, is_remedy) = steady(record).unzip();
     let all = [
-        measured(analysis, "Median of reads", |clients| clients == 1, median),
-        measured(analysis, "Reads per second of several clients", |clients| clients > 1, rate),
+        measured(record, "Median of reads", |clients| clients == 1, median),
+        measured(record, "Reads per second of several clients", |clients| clients > 1, rate),
         failed(record, analysis),
         halted(record, analysis),
         truncated,
@@ -77,14 +77,13 @@ pub fn results(record: &Record, analysis: &Analysis, replay: Option<&Replay>) ->
 
 /// Formats `figure` for each read-only measurement whose number of clients satisfies `has`.
 fn measured(
-    analysis: &Analysis,
+    record: &Record,
     what: &str,
     has: fn(u32) -> bool,
-    figure: fn(&Row) -> String,
+    figure: fn(&Row) -> Option<String>,
 ) -> Option<String> {
-    let rows = analysis.measured.iter().flat_map(|measured| &measured.rows);
-    let rows = rows.filter(|row| row.writes == 0 && has(row.clients));
-    let figures: Vec<_> = rows.map(|row| format!("{} {}", row.name, figure(row))).collect();
+    let rows = record.measured.rows.iter().filter(|row| row.load.reads.1 == 0 && has(row.load.clients));
+    let figures: Vec<_> = rows.filter_map(|row| Some(format!("{} {}", row.name, figure(row)?))).collect();
     (!figures.is_empty()).then(|| format!("{what}: {}", figures.join(", ")))
 }
 

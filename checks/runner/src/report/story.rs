@@ -182,7 +182,7 @@ fn focus(report: &Report, events: &[Event]) -> Option<u64> {
     let mut after_fault = events.iter().skip_while(|event| event.mark != Some(Mark::Fault)).peekable();
     let fault = after_fault.peek().copied();
     let elected = after_fault.find(|event| event.mark == Some(Mark::Election));
-    let failed = elected.or(fault).filter(|_| report.analysis.measured.is_none());
+    let failed = elected.or(fault).filter(|_| report.record.measured.rows.is_empty());
     let writes = report.analysis.requests.iter().filter(|(_, request)| request.outcome == Outcome::Done);
     let written =
         writes.filter_map(|(_, write)| write.end_us).min().map(|at_us| report.record.since_start(at_us));

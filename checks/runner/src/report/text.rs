@@ -79,7 +79,7 @@ impl Report {
                 self.analysis.failovers.iter().map(|one| self.failover(one)).collect()
             }
             (Section::Clients, _) => self.clients(),
-            (Section::Measurements, _) => strings(strings(&self.analysis.measured).concat().lines()),
+            (Section::Measurements, _) => self.record.measured.table(usize::MAX),
             (Section::Checks, _) => strings(&self.verdict.checks),
         }
     }

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use raftlab_core::{NodeId, Time};
 use raftlab_node::event::EventKind;
-use raftlab_node::load::Report;
 use raftlab_node::metrics;
 use raftlab_node::operation::Outcome;
 use raftlab_node::peers::server_name;
@@ -12,7 +11,7 @@ use raftlab_observe::EventLine;
 use raftlab_sim::{ClientId, ClientResponse, FinishedRequest, World};
 
 use super::clients::Crew;
-use super::workers::{Workers, outcome, reason};
+use super::workers::{outcome, reason};
 use crate::backend::Request;
 use crate::record::{Fact, Samples, ServerFailure};
 use crate::recording::{Recording, SAMPLES_EVERY_US};
@@ -23,8 +22,6 @@ pub struct Inner {
     pub world: World,
     /// Clients of the current load.
     pub crew: Option<Crew>,
-    /// Clients of the current measurement, and their results so far.
-    pub measured: Option<(Workers, Report)>,
     /// Requests that a scenario sent one by one, with their numbers.
     pub requests: BTreeMap<ClientId, (u64, Request)>,
     /// Client that changes the membership.
@@ -56,9 +53,6 @@ impl Inner {
                 return awaited
                     .map(|_| ClientResponse::Unknown("the simulation has reached its limit".into()));
             }
-            if let Some((workers, _)) = &mut self.measured {
-                workers.tick(&mut self.world);
-            }
             let crew = self.crew.as_ref().map_or(u64::MAX, Crew::next_at);
             let stop = until.min(self.sample_at).min(crew).max(self.world.now().0);
             if let Some(finished) = self.world.run(Time(stop)) {
@@ -68,8 +62,6 @@ impl Inner {
                 }
                 if let Some((number, request)) = self.requests.remove(&finished.client) {
                     end_request(run, number, &request, &finished);
-                } else if let Some((workers, report)) = &mut self.measured {
-                    workers.receive(&finished).inspect(|operation| report.count(operation, None));
                 } else if let Some(crew) = &mut self.crew {
                     crew.receive(&mut self.world, run, &finished);
                 }

@@ -14,7 +14,7 @@ capture() {
         seed=$((seed + ${3:-0}))
         [ ! -e "$dir/$1-$seed" ] || continue
         while (($(jobs -rp | wc -l) >= $2)); do wait -n || true; done
-        lab drill "$1" --on etcd --etcd "${programs[seed % ${#programs[@]}]}" --seed "$seed" --dir "$dir/$1-$seed" \
+        lab drill "$1" --on etcd --set etcd="${programs[seed % ${#programs[@]}]}" --seed "$seed" --dir "$dir/$1-$seed" \
             --answer >"$dir/$1-$seed.txt" &
     done
 }

@@ -89,7 +89,7 @@ struct Tally {
 ///
 /// If a rule is not known.
 pub fn random(args: &RandomArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
-    if args.run.dir.is_some() || args.run.no_record || args.run.keep_data || !args.run.flags.is_empty() {
+    if common.out.is_some() || args.run.no_record || args.run.keep_data || !args.run.flags.is_empty() {
         return Err(Failure::usage(
             "simulated clusters choose their own settings, and leave no files: add --on udp",
         ));

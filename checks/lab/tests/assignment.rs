@@ -8,7 +8,8 @@ fn changes_in_an_assignment_are_found() {
     let home = Path::new(env!("CARGO_TARGET_TMPDIR")).join("assignment");
     let _ = fs::remove_dir_all(&home);
     let lab = |dir: &Path, arguments: &[&str]| {
-        let output = crate::lab().arg("assignment").arg(dir).args(arguments).output().unwrap();
+        let output =
+            crate::lab().env("COLUMNS", "200").arg("assignment").arg(dir).args(arguments).output().unwrap();
         let text = [output.stdout, output.stderr].concat();
         (output.status.code(), String::from_utf8(text).unwrap())
     };
@@ -28,7 +29,7 @@ fn changes_in_an_assignment_are_found() {
         assert!(text.contains(before), "{name}");
         fs::write(dir.join(name), text.replacen(before, after, 1)).unwrap();
     };
-    change("election/verdict.txt", "VERIFIED", "VIOLATED");
+    change("election/report.json", "VERIFIED", "VIOLATED");
     change("survives/index.html", "VERIFIED", "VIOLATED");
     change("index.html", "A term has one leader", "A term has two leaders");
     fs::remove_dir_all(dir.join("minority")).unwrap();
@@ -38,11 +39,11 @@ fn changes_in_an_assignment_are_found() {
     fs::write(&journal, bytes).unwrap();
 
     let (exit, text) = lab(&dir, &["--check"]);
-    assert_eq!(exit, Some(22), "{text}");
+    assert_eq!(exit, Some(20), "{text}");
     assert!(text.contains("VERDICT UNEXPECTED"), "{text}");
     let changed: Vec<_> = text.lines().filter(|line| line.starts_with('✗')).collect();
     let expected = [
-        "election/verdict.txt",
+        "election/report.json",
         "survives/index.html",
         "minority/",
         "snapshot/journals/n1-1.journal",

@@ -19,18 +19,18 @@ fn only_old_runs_are_deleted() {
     let _ = fs::remove_dir_all(&home);
     let runs = home.join("runs");
     let running = format!("20260101T000000Z-up-{}", std::process::id());
-    for (name, verdict) in [
-        (running.as_str(), "UNFINISHED\n"),
-        ("20260102T000000Z-killed-999999999", "UNFINISHED\n"),
-        ("20260103T000000Z-old-1", "VERIFIED\n"),
-        ("20260104T000000Z-newest-1", "VERIFIED\n"),
-        ("named-by-a-person-1", "VERIFIED\n"),
-        ("../elsewhere", "VERIFIED\n"),
+    for (name, has_ended) in [
+        (running.as_str(), false),
+        ("20260102T000000Z-killed-999999999", false),
+        ("20260103T000000Z-old-1", true),
+        ("20260104T000000Z-newest-1", true),
+        ("named-by-a-person-1", true),
+        ("../elsewhere", true),
     ] {
         fs::create_dir_all(runs.join(name)).unwrap();
-        fs::write(runs.join(name).join("verdict.txt"), verdict).unwrap();
+        fs::write(runs.join(name).join(if has_ended { "report.json" } else { "record.jsonl" }), "").unwrap();
     }
-    fs::create_dir(runs.join("20260101T000000Z-no-run-1")).unwrap();
+    fs::create_dir(runs.join("2026-notes-999999999")).unwrap();
     symlink("../elsewhere", runs.join("20260101T000000Z-link-1")).unwrap();
     symlink("20260104T000000Z-newest-1", runs.join("latest")).unwrap();
     let clean = |arguments: &[&str]| {
@@ -44,5 +44,5 @@ fn only_old_runs_are_deleted() {
     assert!(clean(&[]).contains("2 runs deleted"));
     expected.retain(|name| !name.contains("killed") && !name.contains("old"));
     assert_eq!(names(&runs), expected);
-    assert!(home.join("elsewhere/verdict.txt").exists());
+    assert!(home.join("elsewhere/report.json").exists());
 }

@@ -32,7 +32,7 @@ fn run(scenario: &str, seed: u64, set: &[&str]) -> PathBuf {
     let mut args = vec!["run", scenario, "--dir", path, "--seed", &seed, "-q"];
     args.extend(set.iter().flat_map(|set| ["--set", set]));
     lab(&args);
-    assert!(dir.join("samples.jsonl").exists(), "{scenario} left no scrapes");
+    assert!(dir.join("record.jsonl").exists(), "{scenario} left no record");
     dir
 }
 

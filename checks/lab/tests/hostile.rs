@@ -51,7 +51,7 @@ fn only_the_command_line_names_a_program_or_a_path() {
         let exit = run(&home, scenario, &["--on", on]).status.code();
         assert_eq!((exit, home.join("started").exists()), (Some(65), false), "{scenario}");
     }
-    run(&home, "up 1", &["--on", "etcd", "--etcd", "./x"]);
+    run(&home, "up 1", &["--on", "etcd", "--set", "etcd=./x"]);
     assert!(home.join("started").exists(), "the command line may");
 }
 
@@ -65,10 +65,10 @@ fn a_mistyped_scenario_gets_a_suggestion() {
 fn a_run_directory_names_no_program_and_no_file_outside() {
     let home = home("directory");
     run(&home, "up 1\nput x 1\nwait 1s", &["--dir", "run"]);
-    let document = fs::read_to_string(home.join("run/run.json")).expect("a run");
+    let document = fs::read_to_string(home.join("run/record.jsonl")).expect("a run");
     fs::write(home.join("outside"), "mine").expect("a file");
-    for command in ["./x", "lab run $(./x)", "lab run `./x`", "lab run '$(./x)'"] {
-        fs::write(home.join("run/run.json"), document.replace("lab run a.scenario", command))
+    for command in ["./x", "raftlab run $(./x)", "raftlab run `./x`", "raftlab run '$(./x)'"] {
+        fs::write(home.join("run/record.jsonl"), document.replace("raftlab run a.scenario", command))
             .expect("a file");
         fs::remove_file(home.join("run/index.html")).expect("a page");
         symlink("../outside", home.join("run/index.html")).expect("a link");
@@ -91,8 +91,8 @@ fn control_characters_do_not_reach_the_terminal() {
         ("a run", printed(run(&home, &scenario, &["--dir", "run"]))),
         ("JSON", printed(run(&home, &scenario, &["-w", "json"]))),
         ("a log", printed(lab(&home, &["diagnose", &format!("n1{ESCAPES}.log")]))),
-        ("the transcript", fs::read(home.join("run/transcript.txt")).expect("a file")),
-        ("the evidence", fs::read(home.join("run/evidence.txt")).expect("a file")),
+        ("a report", printed(lab(&home, &["report", "run"]))),
+        ("its JSON", fs::read(home.join("run/report.json")).expect("a file")),
     ] {
         let text = String::from_utf8(text).expect("text");
         assert!(text.contains("2J"), "{what} does not show the input: {text}");
@@ -132,7 +132,9 @@ fn extreme_numbers_cause_no_panic() {
     let mut played = 0;
     for line in lines {
         // A long measurement would only run into the limit of steps.
-        for number in numbers.into_iter().filter(|number| *number <= 200 || !line.contains("keys 1 for")) {
+        for number in
+            numbers.into_iter().filter(|number| *number <= 200 || !line.contains("measure m: 1 clients"))
+        {
             let text = format!("up 3\n{}\nput x 1\nwait 200ms", line.replace('N', &number.to_string()));
             let outcome = std::panic::catch_unwind(|| {
                 Scenario::parse("a", &text).is_ok() && play(&text, Purpose::Stage).is_ok()

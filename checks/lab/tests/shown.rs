@@ -1,4 +1,4 @@
-//! Documentation that quotes results: the links in PROPERTIES.md, the captured runs, and the table of weakenings.
+//! Documentation that quotes results: the links in PROPERTIES.md, and the table of weakenings.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -99,70 +99,6 @@ fn each_row_links_to_its_property_rule_check_trace_and_run() {
             "no row links to the captured run of {name}"
         );
     }
-}
-
-/// Extracts the facts of a captured run: the leader of each term, results of expectations, fired faults, and the
-/// verdict. Times, counts and wording are not facts: they may change without a change of behavior.
-fn facts(text: &str) -> Vec<String> {
-    let (mut facts, mut section) = (Vec::new(), "");
-    for line in text.lines() {
-        let words: Vec<&str> = line.split_whitespace().collect();
-        if let Some(title) = line.strip_prefix("-- ") {
-            section = title;
-        } else if let Some((_, rest)) = line.split_once("⇨ leader in term ") {
-            let term = rest.split(':').next().unwrap_or_default();
-            facts.push(format!("{} leads term {term}", words[2]));
-        } else if let Some((_, expected)) = line.split_once("» expect ") {
-            facts.push(format!("expect {expected}"));
-        } else if section == "what happened" && words.get(2).is_some_and(|word| ["✔", "✗"].contains(word))
-        {
-            facts.push(format!("expectation {}", words[2]));
-        } else if section == "faults"
-            && let Some((fault, _)) = line.rsplit_once(": ")
-        {
-            facts.push(format!("fault {}", fault.trim()));
-        } else if let ["VERDICT", verdict, .., exit] = words[..] {
-            facts.push(format!("{verdict}, exit {exit}"));
-        }
-    }
-    facts
-}
-
-/// The runs in `checks/evidence` can be repeated with the same result.
-#[test]
-fn captured_runs_can_be_repeated() {
-    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("captured");
-    let _ = fs::remove_dir_all(&dir);
-    let (to, runs) = (dir.join("evidence"), dir.join("runs"));
-    let output = crate::lab()
-        .args(["run", "all", "--capture"])
-        .arg(&to)
-        .arg("--dir")
-        .arg(&runs)
-        .output()
-        .expect("lab runs");
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
-    let names = |dir: &Path| {
-        let entries = fs::read_dir(dir).expect("a directory");
-        let mut names: Vec<_> = entries.map(|entry| entry.expect("an entry").path()).collect();
-        names.retain(|path| path.extension().is_some_and(|extension| extension == "txt"));
-        let mut names: Vec<_> = names.iter().filter_map(|path| path.file_name()).map(PathBuf::from).collect();
-        names.sort();
-        names
-    };
-    let kept = checks_dir().join("evidence");
-    let repeat = "update it with `lab run all --capture checks/evidence`";
-    assert_eq!(names(&kept), names(&to), "{repeat}");
-    for name in names(&kept) {
-        let (before, now) = (facts(&read(&kept.join(&name))), facts(&read(&to.join(&name))));
-        assert!(before.len() > 1, "no facts in {}", name.display());
-        assert_eq!(before, now, "{} differs: {repeat}", name.display());
-    }
-    // Partitions have a `|` in their text, which must not start another cell.
-    let page = read(&to.join("README.md")).replace("\\|", "");
-    let mut rows = page.lines().filter(|line| line.starts_with('|'));
-    assert!(rows.all(|row| row.matches('|').count() == 5), "{page}");
-    fs::remove_dir_all(&dir).expect("the directory can be removed");
 }
 
 /// `bench/weakenings.txt` has a row for each weakening, and the simulator confirms some of them.

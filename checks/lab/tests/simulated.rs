@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Output;
+use std::time::Duration;
 
-use raftlab_diagnose::Diagnosis;
+use raftlab_diagnose::{Diagnosis, Input, MONITORING};
 use raftlab_lab::scenario::library::SCENARIOS;
 
 /// Returns the path of this test's directory, which does not exist yet.
@@ -22,6 +23,11 @@ fn all_output(output: &Output) -> String {
     format!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr))
 }
 
+/// Returns the report of a run.
+fn json(run: &Path) -> serde_json::Value {
+    serde_json::from_slice(&std::fs::read(run.join("report.json")).unwrap()).unwrap()
+}
+
 /// Returns the links of a page. Asserts that each is relative and leads to a file.
 fn links(page: &Path) -> Vec<String> {
     let text = std::fs::read_to_string(page).unwrap();
@@ -36,23 +42,23 @@ fn links(page: &Path) -> Vec<String> {
 #[test]
 fn every_scenario_meets_its_expectations() {
     let dir = dir("all");
-    let output = lab(&["run", "all", "--check-determinism", "--dir", dir.to_str().unwrap()]);
+    let output = lab(&["run", "all", "--dir", dir.to_str().unwrap()]);
     let text = all_output(&output);
     assert_eq!(output.status.code(), Some(0), "{text}");
     let passed = text.lines().filter(|line| line.starts_with('✔')).count();
     assert!(passed >= 20 && !text.contains('✗'), "{text}");
-    let broken = std::fs::read_to_string(dir.join("bypassed/verdict.txt")).unwrap();
+    let summary = |name: &str| json(&dir.join(name))["summary"].as_str().unwrap().to_string();
+    let broken = summary("bypassed");
     assert!(broken.contains("State Machine Safety") && broken.contains("stale read"), "{broken}");
-    let stale = std::fs::read_to_string(dir.join("lease/verdict.txt")).unwrap();
-    assert_eq!(stale, "VIOLATED, as expected: stale read, after `skew n1 5%`, `isolate n1`   exit 0\n");
-    let evidence = |name: &str| std::fs::read_to_string(dir.join(name).join("evidence.txt")).unwrap();
+    assert_eq!(summary("lease"), "stale read, after `skew n1 5%`, `isolate n1`");
+    let evidence = |name: &str| {
+        let mut report = crate::lab();
+        all_output(&report.arg("report").arg(dir.join(name)).env("COLUMNS", "500").output().unwrap())
+    };
     let (minority, membership) = (evidence("minority"), evidence("membership"));
     assert!(minority.contains("(`isolated-write`), key x: put \"minority\": unknown"), "{minority}");
     assert!(membership.contains(": it failed: the previous change, entry "), "{membership}");
-    let results = SCENARIOS.iter().map(|(name, _)| {
-        let verdict = std::fs::read_to_string(dir.join(name).join("verdict.txt")).unwrap();
-        verdict.replace(|c: char| c.is_ascii_digit(), "")
-    });
+    let results = SCENARIOS.iter().map(|(name, _)| summary(name).replace(|c: char| c.is_ascii_digit(), ""));
     let results: BTreeSet<_> = results.collect();
     assert_eq!(results.len(), passed, "two results differ only in numbers: {results:#?}");
     let election = evidence("election");
@@ -103,7 +109,7 @@ fn two_runs_with_the_same_seed_write_identical_files() {
         let output = lab(&["run", "election", "--seed", "7", "--dir", dir.to_str().unwrap(), "-q"]);
         assert_eq!(output.status.code(), Some(0), "{}", all_output(&output));
         let read = |file: &str| std::fs::read(dir.join(file)).unwrap();
-        let files = ["history.jsonl", "events.jsonl", "samples.jsonl"].map(read);
+        let files = ["record.jsonl", "report.json", "index.html"].map(read);
         std::fs::remove_dir_all(&dir).unwrap();
         files
     };
@@ -166,22 +172,17 @@ fn errors_suggest_the_correct_name() {
 fn compare_prints_two_runs_in_one_table() {
     let dir_of_both = dir("compared");
     let arguments = ["compare", "rejoin", "--set", "pre-vote=off", "--vs", "pre-vote=on", "--dir"];
-    let output = lab(&[&arguments[..], &[dir_of_both.to_str().unwrap(), "-w", "json"]].concat());
+    let output = lab(&[&arguments[..], &[dir_of_both.to_str().unwrap()]].concat());
     assert_eq!(output.status.code(), Some(0), "{}", all_output(&output));
-    let json: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
-    assert_eq!(json["schema"], "raftlab-compare/1");
-    let term = |at: usize| json["runs"][at]["values"]["last term"].as_str().unwrap().parse::<u64>().unwrap();
-    assert!(term(0) > term(1) + 2, "a server without pre-vote rejoins with a high term: {json}");
-    let conclusion = json["conclusion"].as_str().unwrap();
+    let text = all_output(&output);
+    let words = |name| text.lines().find_map(|line| line.strip_prefix(name)).unwrap().split_whitespace();
+    let terms: Vec<u64> = words("last term").filter_map(|word| word.parse().ok()).collect();
+    assert!(terms[0] > terms[1] + 2, "a server without pre-vote rejoins with a high term: {text}");
     assert!(
-        conclusion
-            .starts_with("With pre-vote=on, the number of unplanned leader changes is 0 instead of 1, "),
-        "{conclusion}"
+        text.starts_with("With pre-vote=on, the number of unplanned leader changes is 0 instead of 1, "),
+        "{text}"
     );
-    assert_eq!(
-        json["runs"][1]["values"]["had a leader"], "100.0 %",
-        "the time before the first election counts"
-    );
+    assert_eq!(words("had a leader").nth_back(1), Some("100.0"), "the time before the first election counts");
     std::fs::remove_dir_all(&dir_of_both).unwrap();
     let dir_of_both = dir("compared-two");
     let output = lab(&["compare", "truncated", "survives", "--dir", dir_of_both.to_str().unwrap()]);
@@ -194,7 +195,7 @@ fn compare_prints_two_runs_in_one_table() {
     assert!(text.contains("put \"lost\":") && text.contains("put \"committed\":"), "{text}");
     let page = dir_of_both.join("index.html");
     assert_eq!(std::fs::read_to_string(&page).unwrap().matches(">VERIFIED</b>").count(), 2);
-    assert_eq!(links(&page), ["a/index.html", "a/evidence.txt", "b/index.html", "b/evidence.txt"]);
+    assert_eq!(links(&page), ["a/index.html", "b/index.html"]);
     std::fs::remove_dir_all(&dir_of_both).unwrap();
     for same in
         [&["compare", "rejoin"][..], &["compare", "rejoin", "--set", "servers=3", "--vs", "servers=3"]]
@@ -248,8 +249,6 @@ fn a_drill_does_not_reveal_the_fault() {
     assert!(all_output(&lab(&["drill"])).lines().count() > 4);
     let output = lab(&["drill", "99"]);
     assert_eq!(output.status.code(), Some(2), "{}", all_output(&output));
-    let output = lab(&["run", "truncated", "--capture", "nowhere"]);
-    assert_eq!(output.status.code(), Some(2), "{}", all_output(&output));
 }
 
 #[test]
@@ -271,9 +270,8 @@ fn every_drill_is_diagnosed_from_metrics_and_logs_alone() {
         for entry in std::fs::read_dir(&files).unwrap() {
             let path = entry.unwrap().path();
             let name = path.file_name().unwrap().to_str().unwrap();
-            let known = ["samples.jsonl", "events.jsonl", "load.jsonl", "metrics.prom"];
             assert!(
-                known.contains(&name) || name.strip_suffix(".log").is_some(),
+                name == MONITORING || name.strip_suffix(".log").is_some(),
                 "{name}: a production system does not have this file"
             );
             let text = std::fs::read_to_string(&path).unwrap();
@@ -281,7 +279,7 @@ fn every_drill_is_diagnosed_from_metrics_and_logs_alone() {
                 assert!(!text.contains(word), "{scenario}: {word} in {name}");
             }
         }
-        let diagnosis = Diagnosis::of(raftlab_lab::commands::diagnose::of_run(&files).unwrap());
+        let diagnosis = Diagnosis::of(Input::gather(&[path.into()], Duration::ZERO, |_| {}).unwrap());
         std::fs::remove_dir_all(&files).unwrap();
         let named: Vec<_> = diagnosis.named().map(|named| named.cause.name).collect();
         assert_eq!(named.first(), Some(&cause), "{scenario}: {diagnosis}");
@@ -302,7 +300,7 @@ fn run_lines(name: &str, lines: &str) -> (Option<i32>, String) {
         "up 3\nmove-leader n1\nexpect leader n1 within 4s\nput x 1 as one\nexpect one done within 2s\n";
     std::fs::write(&file, format!("{start}{lines}\ndown\n")).unwrap();
     let output = lab(&["run", file.to_str().unwrap(), "--dir", dir.to_str().unwrap()]);
-    if dir.join("scenario.json").exists() {
+    if dir.join("report.json").exists() {
         let again = lab(&["report", dir.to_str().unwrap()]);
         assert_eq!(again.status.code(), output.status.code(), "{lines}: the report has another verdict");
     }
@@ -383,7 +381,7 @@ fn missing_and_unexpected_violations_fail_a_run() {
         assert!(text.contains(&format!("expected a violation of {violation}, but found none")), "{text}");
     }
     let bypassed = include_str!("../../scenario/scenarios/bypassed.scenario");
-    for (undeclared, exit) in [("violates safety", 12), ("violates linearizability", 23)] {
+    for (undeclared, exit) in [("violates safety", 12), ("violates linearizability", 12)] {
         let file = std::env::temp_dir().join(format!("unsaid-{exit}-{}.scenario", std::process::id()));
         std::fs::write(&file, bypassed.replace(&format!("{undeclared}\n"), "")).unwrap();
         let dir = dir(&format!("unsaid-{exit}"));
@@ -405,15 +403,23 @@ fn a_server_with_a_corrupt_log_does_not_stop_the_others() {
 }
 
 #[test]
-fn the_files_of_a_run_name_its_backend() {
+fn a_run_leaves_its_record_and_its_report() {
     let dir = dir("backend");
     let output = lab(&["run", "election", "--dir", dir.to_str().unwrap(), "-q"]);
     assert_eq!(output.status.code(), Some(0), "{}", all_output(&output));
-    for file in ["run.json", "scenario.json"] {
-        let json: serde_json::Value =
-            serde_json::from_slice(&std::fs::read(dir.join(file)).unwrap()).unwrap();
-        assert_eq!(json["on"], "sim", "{file}");
-    }
+    assert_eq!(json(&dir)["on"], "sim");
+    let files = std::fs::read_dir(&dir).unwrap().map(|file| file.unwrap().file_name().into_string().unwrap());
+    let expected = [
+        "index.html",
+        "journals",
+        "metrics.prom",
+        "n1.log",
+        "n2.log",
+        "n3.log",
+        "record.jsonl",
+        "report.json",
+    ];
+    assert_eq!(files.collect::<BTreeSet<_>>(), expected.map(String::from).into());
     std::fs::remove_dir_all(&dir).unwrap();
 }
 
@@ -441,15 +447,4 @@ fn shards_share_all_seeds() {
     let output = lab(&["random", "--shard", "3/2"]);
     assert_eq!(output.status.code(), Some(2));
     assert!(all_output(&output).contains("is not a part"), "{}", all_output(&output));
-}
-
-#[test]
-fn the_lost_write_and_its_counterexample_link_to_each_other() {
-    let files = dir("linked");
-    lab(&["compare", "lost-write", "--vs", "pre-vote=off", "--dir", files.to_str().unwrap()]);
-    let pages = ["index.html", "single-voter-syncs-first.html"];
-    for (from, to) in pages.iter().zip(pages.iter().rev()) {
-        let page = std::fs::read_to_string(files.join(from)).unwrap();
-        assert!(page.contains(&format!("href=\"{to}\"")), "{from} has no link to {to}");
-    }
 }

@@ -1,62 +1,72 @@
-//! Means over several measurements.
+//! Measurements: their means, and the cost of reads in the simulator.
 
-use std::time::Duration;
+use raftlab_runner::record::measured::{Interval, Measured, Row, Sample};
+use raftlab_scenario::{Load, Measure};
 
-use raftlab_runner::record::measured::{Interval, Measured, Sample};
-use raftlab_scenario::Measure;
-
-fn sample(per_second: f64) -> Sample {
-    Sample {
-        operations_per_second: per_second,
-        read_p50_us: 400.0,
-        read_p99_us: 900.0,
-        fsync_p50_us: 250.0,
-        costs: None,
-        failed: 1,
-    }
+fn speed(row: &Row) -> Interval {
+    row.interval(|sample| Some(sample.operations_per_second)).unwrap()
 }
 
 #[test]
 fn measurements_with_equal_parameters_are_pooled() {
-    let measure = |name: &str, reads, clients| Measure {
-        name: name.into(),
-        reads,
-        clients,
-        keys: 64,
-        lasts: Duration::from_secs(1),
-    };
     let mut measured = Measured::default();
-    assert_eq!(measured.document(), None);
-    measured.add(&measure("log", (1, 1), 8), sample(90.0));
-    measured.add(&measure("index", (1, 1), 8), sample(200.0));
-    measured.add(&measure("log", (1, 1), 1), sample(10.0));
-    measured.add(&measure("log", (1, 1), 8), sample(110.0));
-    let document = measured.document().expect("rows");
-    let rows: Vec<_> = document.rows.iter().map(|row| (row.name.as_str(), row.clients)).collect();
-    assert_eq!(rows, [("log", 8), ("index", 8), ("log", 1)]);
-    let first = &document.rows[0];
-    let Interval { mean, low, high, n } = first.operations_per_second;
-    assert_eq!((mean, n, first.failed), (100.0, 2, 2));
+    assert!(measured.table(100).is_empty());
+    for (name, clients, operations_per_second) in
+        [("log", 8, 90.0), ("index", 8, 200.0), ("log", 1, 10.0), ("log", 8, 110.0)]
+    {
+        let measure = Measure { name: name.into(), load: Load { clients, ..Load::default() } };
+        measured.add(measure, Sample { operations_per_second, read_p50_ms: -0.0001, ..Sample::default() });
+    }
+    let rows = measured.rows.iter().map(|row| (row.name.as_str(), row.load.clients, row.samples.len()));
+    assert_eq!(rows.collect::<Vec<_>>(), [("log", 8, 2), ("index", 8, 1), ("log", 1, 1)]);
     // The standard deviation is √200, and the confidence interval 12.706 · √200 / √2.
-    assert_eq!((low, high), (Some(-27.06), Some(227.06)));
-    assert_eq!(first.rounds_per_read, None);
-    let table = document.to_string();
-    assert!(table.contains("100 ± 127") && table.lines().count() == 4, "{table}");
+    let table = measured.table(usize::MAX);
+    assert!(table.len() == 4 && table[1].contains("100 ± 127") && !table[2].contains("-0"), "{table:#?}");
+    assert!(measured.table(80).iter().all(|line| line.chars().count() <= 80));
 }
 
 #[test]
 fn a_confidence_interval_follows_students_t_distribution() {
     // Mean 3, standard deviation √2.5, standard error √0.5; t with 4 degrees of freedom is 2.776.
-    let Interval { mean, low, high, n } = Interval::of([1.0, 2.0, 3.0, 4.0, 5.0]);
-    assert_eq!((mean, low, high, n), (3.0, Some(1.037), Some(4.963), 5));
-    let many = Interval::of((0..100).map(|at| f64::from(at % 2)));
-    assert_eq!((many.mean, many.n), (0.5, 100));
-    assert!(many.half().is_some_and(|half| (0.102..0.103).contains(&half)), "{many:?}");
+    let Interval { mean, half } = Interval::of(&[1.0, 2.0, 3.0, 4.0, 5.0]).unwrap();
+    assert!((mean - 3.0).abs() < 1e-9 && (1.962..1.964).contains(&half.unwrap()), "{mean} {half:?}");
+    let many = Interval::of(&(0..100).map(|at| f64::from(at % 2)).collect::<Vec<_>>()).unwrap();
+    assert!((0.102..0.103).contains(&many.half.unwrap()), "{many:?}");
+    assert_eq!(Interval::of(&[7.0]), Some(Interval { mean: 7.0, half: None }));
+    assert_eq!(Interval::of(&[]), None);
 }
 
 #[test]
-fn one_sample_has_no_interval_and_zero_is_printed_without_a_sign() {
-    assert_eq!(Interval::of([7.0]), Interval { mean: 7.0, low: None, high: None, n: 1 });
-    assert_eq!(Interval::of([-0.0001]).mean.to_string(), "0");
-    assert_eq!(Interval::of([]).n, 0);
+fn read_modes_cost_what_theory_predicts() {
+    let record = crate::run(crate::built_in("reads")).record;
+    assert_eq!((record.measured.rows.len(), record.history.len()), (15, 2));
+    for row in &record.measured.rows {
+        assert!(row.samples.len() == 5 && speed(row).half > Some(0.0), "{row:?}");
+        for sample in &row.samples {
+            assert!(0.0 < sample.read_p50_ms && sample.read_p50_ms < sample.read_p99_ms, "{row:?}");
+            assert!(sample.fsync_p50_ms > 0.0 && sample.failed == 0, "{row:?}");
+            // With writes in the mix, the rounds of reads cannot be counted separately.
+            assert_eq!(sample.costs.is_some(), row.load.reads.1 == 0, "{row:?}");
+        }
+    }
+    for clients in [1, 8] {
+        let cost = |name| {
+            let is_wanted =
+                |row: &&Row| row.name == name && (row.load.reads, row.load.clients) == ((1, 0), clients);
+            let row = record.measured.rows.iter().find(is_wanted).unwrap();
+            let rounds = row.interval(|sample| Some(sample.costs?.rounds_per_read)).unwrap();
+            (rounds.mean, row.interval(|sample| Some(sample.costs?.fsyncs_per_read)).unwrap().mean)
+        };
+        let (log, index, lease) = (cost("log"), cost("index"), cost("lease"));
+        assert!(lease.0 < index.0 && index.0 <= 1.01, "rounds: lease {lease:?} index {index:?}");
+        assert!(lease.0.abs() < 0.01, "a lease needs no round: {lease:?}");
+        assert!(
+            log.1 > 0.1 && index.1.abs() < 0.01 && lease.1.abs() < 0.01,
+            "fsyncs: {log:?} {index:?} {lease:?}"
+        );
+        assert!(
+            clients > 1 || (index.0 > 0.9 && log.1 > 0.9),
+            "one client shares no costs: {log:?} {index:?}"
+        );
+    }
 }

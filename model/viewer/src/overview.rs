@@ -50,10 +50,7 @@ impl Part {
             title: title.to_string(),
             verdict: Some(verdict),
             text: vec![text.to_string()],
-            links: vec![
-                ("the story".to_string(), format!("{name}/index.html")),
-                ("evidence".to_string(), format!("{name}/evidence.txt")),
-            ],
+            links: vec![("the story".to_string(), format!("{name}/index.html"))],
             ..Part::default()
         }
     }

@@ -133,5 +133,5 @@ fn rows([a, b]: [&Side; 2]) -> Vec<Row> {
 }
 
 fn cells(Row { cells: [name, a, b], differs }: &Row) -> Vec<String> {
-    [name, if *differs { "≠" } else { "" }, a, b].map(String::from).into()
+    [name.as_str(), if *differs { "≠" } else { "" }, a, b].map(String::from).into()
 }

@@ -7,10 +7,10 @@ use fs_err as fs;
 use raftlab_cli::Common;
 use raftlab_cli::console::{Console, fit, wrap_paragraphs};
 use raftlab_diagnose::MONITORING;
-use raftlab_live::directory::{PAGE, SCRAPES};
+use raftlab_live::directory::{self, PAGE, SCRAPES};
 use raftlab_node::event::EventKind;
 use raftlab_runner::record::Samples;
-use raftlab_runner::{Record, Report, simulate, simulated};
+use raftlab_runner::{Record, Report, simulate};
 use raftlab_scenario::Scenario;
 use raftlab_units::{Failure, exit};
 use rand_chacha::ChaCha8Rng;
@@ -161,7 +161,7 @@ fn simulate_incident(
             record.monitoring.events.retain(|line| !matches!(line.event.kind, EventKind::Fault { .. }));
             fs::write(dir.join(MONITORING), serde_json::json!(record.monitoring).to_string())?;
             for server in record.server_names() {
-                fs::write(dir.join(format!("{server}.log")), simulated::log(&record, &server))?;
+                fs::write(dir.join(format!("{server}.log")), directory::simulated_log(&record, &server))?;
             }
             return Ok(record);
         }
@@ -174,7 +174,7 @@ fn capture(mut start: Start, dir: &Path) -> Result<(), Failure> {
     (start.setup.samples, start.setup.is_recorded) = (Samples::Scrapes, false);
     let answer = dir.join(ANSWER);
     let Record { stopped, fired, expectations, .. } = start.run_in(&answer)?.record;
-    raftlab_live::directory::tidy(&answer, false);
+    directory::tidy(&answer, false);
     // The verdict needs journals, which a drill does not record. Check only that the incident happened as scripted.
     let has_fired = fired.iter().flatten().all(|count| count.fired > 0);
     if stopped.is_some() || !has_fired || expectations.iter().any(|expectation| !expectation.holds) {

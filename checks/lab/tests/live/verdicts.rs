@@ -64,7 +64,10 @@ fn processes_of_wrapped_etcd(name: &str, then: &str) -> Verdict {
     let lines = "up 1\nput x 1 as one\nexpect one done within 30s\npause n1 1ms\nwait 3s\n";
     fs::write(home.join("own.scenario"), lines).expect("a file");
     let program = program.to_str().expect("a path");
-    run_lab(&home, &["run", "own.scenario", "--on", "etcd", "--etcd", program, "--dir", "run"]);
+    run_lab(
+        &home,
+        &["run", "own.scenario", "--on", "etcd", "--set", &format!("etcd={program}"), "--dir", "run"],
+    );
     verdict_of(&home.join("run"), &Check::Processes)
 }
 

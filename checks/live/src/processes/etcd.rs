@@ -130,7 +130,8 @@ impl System for Etcd {
         let program = program(flags);
         let output = |argument: &str| {
             let output = Command::new(&program).arg(argument).output().map_err(|error| {
-                let get = "install it with `apt-get install etcd-server`, or choose a file with --etcd PATH";
+                let get =
+                    "install it with `apt-get install etcd-server`, or choose a file with --set etcd=PATH";
                 Failure::data(format!("cannot run {program} ({error}): {get}"))
             })?;
             let text = [output.stdout, output.stderr].concat();

@@ -39,6 +39,11 @@ impl Workers {
         self.0.iter().filter_map(|own| own.worker.due_at_us()).min().unwrap_or(u64::MAX)
     }
 
+    /// Returns the ids of these clients in the world.
+    pub fn clients(&self) -> impl Iterator<Item = ClientId> {
+        self.0.iter().map(|own| own.client)
+    }
+
     /// Returns whether no client waits for a response.
     pub fn are_idle(&self) -> bool {
         self.0.iter().all(|own| own.worker.due_at_us().is_some())

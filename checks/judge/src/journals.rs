@@ -76,6 +76,8 @@ pub enum Journals {
 pub struct Options {
     /// Server processes that were killed: their journals have no end record.
     pub killed: BTreeSet<IncarnationId>,
+    /// True if the servers may still be running, so that their journals need no end record.
+    pub is_running: bool,
     /// Number of processes that each server is known to have had. Each must have a journal.
     pub starts: BTreeMap<NodeId, u64>,
     /// Servers that were deliberately started with other initial voters. For them, this is not an error: the run shows

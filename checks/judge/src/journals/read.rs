@@ -2,7 +2,7 @@
 //!
 //! Incomplete or mixed-up files are refused before anything is replayed.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::path::{Path, PathBuf};
 use std::slice;
 
@@ -78,7 +78,7 @@ pub fn open<'a>(
 ) -> Result<(Vec<ServerJournals<'a>>, u64), ReplayFinding> {
     let (sources, steps) = match journals {
         Journals::Records(records) => in_memory(records)?,
-        Journals::Directory(dir) => in_directory(dir, &options.killed)?,
+        Journals::Directory(dir) => in_directory(dir, options)?,
     };
     for (id, starts) in &options.starts {
         if (sources.get(id).map_or(0, VecDeque::len) as u64) < *starts {
@@ -109,7 +109,7 @@ fn in_memory(servers: &BTreeMap<NodeId, Vec<Vec<Record>>>) -> Result<(Sources<'_
 /// Finds the journals in a directory and checks each of them. Those of `killed` incarnations have no end record.
 fn in_directory(
     dir: &Path,
-    killed: &BTreeSet<IncarnationId>,
+    Options { killed, is_running, .. }: &Options,
 ) -> Result<(Sources<'static>, u64), ReplayFinding> {
     let files = list(dir)?;
     if let Some(id) = killed.iter().find(|id| !files.contains_key(id)) {
@@ -122,7 +122,7 @@ fn in_directory(
         if number != expected {
             return Err(missing((server, expected), "there is a journal of a later incarnation"));
         }
-        let (reader, is_killed) = (Reader::open(&path)?, killed.contains(&(server, number)));
+        let (reader, is_killed) = (Reader::open(&path)?, *is_running || killed.contains(&(server, number)));
         let (file, found) = (journal::name(server, number), reader.identity().cluster);
         steps += check_file(reader, (server, number), is_killed)?;
         let expected = *cluster.get_or_insert(found);

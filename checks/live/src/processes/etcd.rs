@@ -200,8 +200,9 @@ impl System for Etcd {
 
     fn files(server: &Server) -> Vec<PathBuf> {
         let files = fs::read_dir(server.log_dir(Etcd::LOG_DIR)).into_iter().flatten().flatten();
-        let logs =
-            files.map(|file| file.path()).filter(|path| path.extension().is_some_and(|own| own == "wal"));
+        let logs = files
+            .map(|file| file.path())
+            .filter(|path| path.extension().is_some_and(|extension| extension == "wal"));
         logs.max().into_iter().chain([server.data_dir.join("member/snap/db")]).collect()
     }
 
@@ -247,8 +248,10 @@ impl System for Etcd {
             _ => Role::Follower,
         };
         // A follower does not report its last index, so its commit index is used instead.
-        let last = raft.progress.values().map(|own| own.matched).max().unwrap_or(0).max(raft.commit);
-        let peers = raft.progress.iter().filter_map(|(id, own)| Some((*names.get(id)?, own.matched)));
+        let last =
+            raft.progress.values().map(|progress| progress.matched).max().unwrap_or(0).max(raft.commit);
+        let peers =
+            raft.progress.iter().filter_map(|(id, progress)| Some((*names.get(id)?, progress.matched)));
         let peer = |(peer, matched): (NodeId, u64)| PeerStatus {
             server: peer.to_string(),
             matched,
@@ -264,8 +267,8 @@ impl System for Etcd {
         } else {
             // A learner does not list the members.
             let members = processes.system.members.lock().clone();
-            let own = members.members.iter().find(|own| own.server == name.to_string())?;
-            (own.standing == Standing::Learner).then_some(members)?
+            let member = members.members.iter().find(|member| member.server == name.to_string())?;
+            (member.standing == Standing::Learner).then_some(members)?
         };
         let Syncs { p50_us: fsync_p50_us, p99_us: fsync_p99_us, .. } =
             processes.system.syncs.lock().get(&name).cloned().unwrap_or_default();
@@ -396,8 +399,8 @@ impl EtcdMember {
     /// Returns the name of the server with this member's address. A new member has no name yet.
     fn name(&self, processes: &Processes<Etcd>) -> Option<NodeId> {
         let servers = processes.servers();
-        let mut own = servers.iter().filter(|(_, server)| self.peer_urls.contains(&url(server.peer)));
-        own.next().map(|(name, _)| *name)
+        let mut named = servers.iter().filter(|(_, server)| self.peer_urls.contains(&url(server.peer)));
+        named.next().map(|(name, _)| *name)
     }
 }
 
@@ -406,9 +409,9 @@ fn url(address: SocketAddr) -> String {
 }
 
 fn members_of(processes: &Processes<Etcd>, members: &[EtcdMember]) -> Members {
-    let member = |own: &EtcdMember| {
-        let standing = if own.is_learner { Standing::Learner } else { Standing::Voter };
-        let server = own.name(processes)?.to_string();
+    let member = |member: &EtcdMember| {
+        let standing = if member.is_learner { Standing::Learner } else { Standing::Voter };
+        let server = member.name(processes)?.to_string();
         Some(Member { server, standing, peer: None, http: None })
     };
     let mut members: Vec<_> = members.iter().filter_map(member).collect();
@@ -447,8 +450,9 @@ async fn change(
         Proposal::Add(_) => MemberList { members: Vec::new() },
         _ => client.send("/v3/cluster/member/list", &json!({}), false).await?,
     };
-    let id = list.members.into_iter().find(|own| own.peer_urls.iter().any(|own| Some(own) == peer.as_ref()));
-    let id = id.map(|own| own.id);
+    let id =
+        list.members.into_iter().find(|member| member.peer_urls.iter().any(|url| Some(url) == peer.as_ref()));
+    let id = id.map(|member| member.id);
     let (path, body) = match proposal {
         Proposal::Add(_) => ("/v3/cluster/member/add", json!({"peerURLs": [peer], "isLearner": true})),
         Proposal::Promote(_) => ("/v3/cluster/member/promote", json!({"ID": id})),

@@ -79,7 +79,7 @@ async fn is_removed<S: System>(processes: &Processes<S>, name: NodeId) -> bool {
             .await;
     let mut lists = statuses.into_iter().flatten().map(|status| status.members.members);
     processes.run.server(name).is_err()
-        || lists.any(|members| members.iter().all(|own| own.server != name.to_string()))
+        || lists.any(|members| members.iter().all(|member| member.server != name.to_string()))
 }
 
 async fn until_the_end<S: System>(processes: Processes<S>, work: impl Future<Output = ()>) {
@@ -128,8 +128,8 @@ async fn scrape<S: System>(
 
 /// Records the status and the metrics of a server.
 pub async fn take_sample<S: System>(processes: &Processes<S>, server: NodeId, connection: &mut Connection) {
-    let Ok(own) = processes.server(server) else { return };
-    let _turn = own.sampling.lock().await;
+    let Ok(process) = processes.server(server) else { return };
+    let _turn = process.sampling.lock().await;
     let answer = if processes.is_up(server) {
         processes.observe(server, connection).await.zip(connection.metrics().await.ok())
     } else {

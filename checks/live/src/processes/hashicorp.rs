@@ -179,8 +179,8 @@ fn translate(flags: &[String]) -> Result<(Vec<String>, Vec<String>), Failure> {
                 arguments.push(format!("{flag}={value}"));
             }
             ("--snapshot-count", _) => {
-                let own = ["snapshot-threshold", "trailing-logs"].map(|flag| format!("--{flag}={value}"));
-                arguments.extend(own);
+                let both = ["snapshot-threshold", "trailing-logs"].map(|flag| format!("--{flag}={value}"));
+                arguments.extend(both);
             }
             ("--heartbeat-interval", _) => {
                 note("a leader sends heartbeats after 10 to 20 % of the election timeout");

@@ -43,16 +43,16 @@ impl View {
 
     /// Returns whether a running server has a majority behind it, or may have one because some servers do not answer.
     pub fn may_have_leader(&self) -> bool {
-        self.0.iter().any(|(name, own)| {
+        self.0.iter().any(|(name, claim)| {
             // A silent server may be the leader. The others know the voters, too.
-            let Some(known) = own.as_ref().or(self.statuses().next()) else { return true };
+            let Some(known) = claim.as_ref().or(self.statuses().next()) else { return true };
             let may_follow = |status: &StatusDocument| {
                 status.leader == Some(name.to_string())
-                    && own.as_ref().is_none_or(|own| own.term == status.term)
+                    && claim.as_ref().is_none_or(|claim| claim.term == status.term)
             };
             let voters = self.0.iter().filter(|(voter, _)| is_voter(known, &voter.to_string()));
             let behind = voters.filter(|(_, status)| status.as_ref().is_none_or(may_follow)).count();
-            own.as_ref().is_none_or(|own| own.role == Role::Leader) && behind >= known.members.quorum
+            claim.as_ref().is_none_or(|claim| claim.role == Role::Leader) && behind >= known.members.quorum
         })
     }
 

@@ -35,8 +35,8 @@ pub fn check(record: &Record, logs: &Logs, keys: &BTreeSet<String>) -> Replay {
         Some(how) => Check::Property(name).result(Verdict::Violated, how),
         None => Check::Property(name).passed(scope),
     };
-    let unfounded = figures.commits.iter().find(|own| !own.follows_commit_rule()).map(|own| {
-        let Commit { server, term, to, entry_term, .. } = own;
+    let unfounded = figures.commits.iter().find(|commit| !commit.follows_commit_rule()).map(|commit| {
+        let Commit { server, term, to, entry_term, .. } = commit;
         let problem =
             if entry_term == term { "without a majority" } else { "but its disk has lost the entry" };
         format!("{server} committed index {to} in term {term}, {problem}")
@@ -67,8 +67,8 @@ pub fn check(record: &Record, logs: &Logs, keys: &BTreeSet<String>) -> Replay {
 
 /// Returns a server whose log is missing, or ends before the entries that the server had applied, if there is one.
 fn incomplete(record: &Record, finals: &BTreeMap<&String, Log<'_>>) -> Option<String> {
-    let answers = record.monitoring.samples.iter().filter(|own| own.reachable);
-    let last: BTreeMap<_, _> = answers.map(|own| (&own.server, own.applied.unwrap_or(0))).collect();
+    let answers = record.monitoring.samples.iter().filter(|sample| sample.reachable);
+    let last: BTreeMap<_, _> = answers.map(|sample| (&sample.server, sample.applied.unwrap_or(0))).collect();
     last.into_iter().find_map(|(server, applied)| {
         let file = format!("journals/{server}.jsonl");
         let Some(log) = finals.get(server) else { return Some(format!("{file} is missing")) };
@@ -112,7 +112,7 @@ impl<'a> Log<'a> {
                 if *index <= self.snapshot.0 => {}
             DiskWrite::Key(_) => {}
             DiskWrite::Entry { index, term, value, digest } => {
-                let keep = self.entries.partition_point(|((own, _), ..)| own < index);
+                let keep = self.entries.partition_point(|((other, _), ..)| other < index);
                 let removed = self.entries.split_off(keep);
                 if !removed.is_empty() {
                     self.truncated.push(removed);
@@ -131,7 +131,7 @@ impl<'a> Log<'a> {
 
     /// Returns the term of the entry with this index, if the log or its snapshot shows it.
     fn term_at(&self, index: u64) -> Option<u64> {
-        let at = self.entries.binary_search_by_key(&index, |((own, _), ..)| *own).ok();
+        let at = self.entries.binary_search_by_key(&index, |((other, _), ..)| *other).ok();
         at.map(|at| self.entries[at].0.1).or((self.snapshot.0 == index).then_some(self.snapshot.1))
     }
 
@@ -202,31 +202,33 @@ fn committed(logs: &Logs) -> Option<String> {
 fn figures(record: &Record, logs: &Logs, finals: &BTreeMap<&String, Log<'_>>) -> Figures {
     let faults = record.changes.iter().map(|change| change.at_us).collect();
     let mut figures = Figures::new(faults);
-    let all: BTreeMap<u64, _> = finals.values().flat_map(Log::committed).map(|own| (own.0.0, own)).collect();
+    let all: BTreeMap<u64, _> =
+        finals.values().flat_map(Log::committed).map(|entry| (entry.0.0, entry)).collect();
     for (server, log) in finals {
-        let mut own = ServerFigures { applied: log.commit, ..ServerFigures::default() };
+        let mut server_figures = ServerFigures { applied: log.commit, ..ServerFigures::default() };
         for write in &logs[*server] {
             let DiskWrite::State { term, .. } = write else { continue };
-            if own.terms.last() != Some(term) {
-                own.falls += u64::from(own.terms.last().is_some_and(|last| last > term));
-                own.terms.push(*term);
+            if server_figures.terms.last() != Some(term) {
+                server_figures.falls +=
+                    u64::from(server_figures.terms.last().is_some_and(|last| last > term));
+                server_figures.terms.push(*term);
             }
         }
         let mut hasher = DefaultHasher::new();
         // An installed snapshot stands for the entries that the other servers committed.
         let first = log.entries.first().map_or(log.snapshot.0 + 1, |((index, _), ..)| *index);
-        for ((index, term), _, digest) in all.range(..first).map(|(_, own)| *own).chain(log.committed()) {
+        for ((index, term), _, digest) in all.range(..first).map(|(_, entry)| *entry).chain(log.committed()) {
             for number in [*index, *term, *digest] {
                 hasher.write_u64(number);
             }
         }
-        own.digest = format!("{:016x}", hasher.finish());
-        figures.servers.insert((*server).clone(), own);
+        server_figures.digest = format!("{:016x}", hasher.finish());
+        figures.servers.insert((*server).clone(), server_figures);
     }
     let mut latest: BTreeMap<&str, &Sample> = BTreeMap::new();
-    for own in record.monitoring.samples.iter().filter(|own| own.reachable) {
-        let before = latest.insert(&own.server, own);
-        if let Some(commit) = finals.get(&own.server).and_then(|log| advance(before, own, log)) {
+    for sample in record.monitoring.samples.iter().filter(|sample| sample.reachable) {
+        let before = latest.insert(&sample.server, sample);
+        if let Some(commit) = finals.get(&sample.server).and_then(|log| advance(before, sample, log)) {
             figures.add(commit);
         }
     }
@@ -235,54 +237,69 @@ fn figures(record: &Record, logs: &Logs, finals: &BTreeMap<&String, Log<'_>>) ->
 }
 
 /// Returns how a leader advanced commitIndex since the server's previous sample, in which it may have had any role.
-fn advance(before: Option<&Sample>, own: &Sample, log: &Log<'_>) -> Option<Commit> {
-    let (term, to, last) = (own.term?, own.commit?, own.last?);
+fn advance(before: Option<&Sample>, sample: &Sample, log: &Log<'_>) -> Option<Commit> {
+    let (term, to, last) = (sample.term?, sample.commit?, sample.last?);
     let from = before.and_then(|before| before.commit).unwrap_or(0);
     // A sample reads the voters after commitIndex. If the voters have changed, the two may not match.
-    let has_changed = before.is_some_and(|before| before.voters != own.voters);
+    let has_changed = before.is_some_and(|before| before.voters != sample.voters);
     // A new leader may have learned its commitIndex from its predecessor.
-    let is_new = before.is_none_or(|before| (before.role, before.term) != (own.role, own.term));
+    let is_new = before.is_none_or(|before| (before.role, before.term) != (sample.role, sample.term));
     let is_inherited = is_new && log.term_at(to) < Some(term);
-    if own.role != Some(Role::Leader) || to <= from || has_changed || is_inherited {
+    if sample.role != Some(Role::Leader) || to <= from || has_changed || is_inherited {
         return None;
     }
     let held = |voter: &String| {
-        let lag = if *voter == own.server { 0 } else { own.peer(voter)?.lag? };
+        let lag = if *voter == sample.server { 0 } else { sample.peer(voter)?.lag? };
         Some((voter.clone(), last.saturating_sub(lag)))
     };
-    let matched: BTreeMap<_, _> = own.voters.iter().flatten().map(held).collect::<Option<_>>()?;
+    let matched: BTreeMap<_, _> = sample.voters.iter().flatten().map(held).collect::<Option<_>>()?;
     let (entry_term, quorum) = (log.term_at(to).unwrap_or(term), matched.len() as u64 / 2 + 1);
-    Some(Commit { at_us: own.at_us, server: own.server.clone(), term, from, to, entry_term, quorum, matched })
+    Some(Commit {
+        at_us: sample.at_us,
+        server: sample.server.clone(),
+        term,
+        from,
+        to,
+        entry_term,
+        quorum,
+        matched,
+    })
 }
 
 /// Returns the events of the run, each with the states of the servers after it.
 fn events(record: &Record, logs: &Logs, figures: &Figures) -> Events {
-    let mut list: Vec<Event> = record.monitoring.events.iter().filter_map(|own| event(own, logs)).collect();
+    let mut list: Vec<Event> = record.monitoring.events.iter().filter_map(|line| event(line, logs)).collect();
     let starts = record.changes.iter().filter(|change| change.is_start());
     let starts: Vec<_> =
         starts.filter_map(|change| Some((change.at_us, change.server?.to_string()))).collect();
     for server in logs.keys() {
-        let first = record.monitoring.samples.iter().find(|own| own.server == *server && own.reachable);
-        let is_initial =
-            first.is_some_and(|first| !starts.iter().any(|(at, own)| own == server && *at <= first.at_us));
+        let first =
+            record.monitoring.samples.iter().find(|sample| sample.server == *server && sample.reachable);
+        let is_initial = first
+            .is_some_and(|first| !starts.iter().any(|(at, other)| other == server && *at <= first.at_us));
         list.extend(is_initial.then(|| start(record.start_us, server)));
     }
     list.extend(starts.iter().map(|(at, server)| start(*at, server)));
-    list.extend(figures.commits.iter().map(|own| Event {
+    list.extend(figures.commits.iter().map(|commit| Event {
         mark: Some(Mark::Commit),
         because: vec!["a majority has it (§5.3)".into()],
-        ..new(own.at_us, Kind::Commit, &own.server, format!("{} commits index {}", own.server, own.to))
+        ..new(
+            commit.at_us,
+            Kind::Commit,
+            &commit.server,
+            format!("{} commits index {}", commit.server, commit.to),
+        )
     }));
     list.sort_by_key(|event| event.at);
     list.push(Event { at: record.end_us, label: "the run ends".into(), ..Event::default() });
     let since = first_seen(record);
     for (server, writes) in logs {
-        let (mut own, mut shown) = (Shown { server, writes, done: 0, log: Log::default() }, None);
+        let (mut walk, mut shown) = (Shown { server, writes, done: 0, log: Log::default() }, None);
         let pins = pins(record, &list, server, writes);
         for (place, event) in list.iter_mut().enumerate() {
             let at_least = pins.get(&place).copied().unwrap_or(0);
             let at_most = pins.range(place..).next().map_or(writes.len(), |(_, count)| *count);
-            let state = own.state(record, &since, event.at, (at_least, at_most));
+            let state = walk.state(record, &since, event.at, (at_least, at_most));
             if state != shown {
                 event.after.extend(state.clone().map(|state| (server.clone(), state)));
                 shown = state;
@@ -299,10 +316,9 @@ fn events(record: &Record, logs: &Logs, figures: &Figures) -> Events {
 /// just before a truncation, at it, and at the end. Samples are too far apart to show that.
 fn pins(record: &Record, list: &[Event], server: &String, writes: &[DiskWrite]) -> BTreeMap<usize, usize> {
     let mut pins = BTreeMap::from([(list.len() - 1, writes.len())]);
-    let lines =
-        record.monitoring.events.iter().filter(|own| {
-            own.event.server == *server && matches!(own.event.kind, EventKind::Truncated { .. })
-        });
+    let lines = record.monitoring.events.iter().filter(|line| {
+        line.event.server == *server && matches!(line.event.kind, EventKind::Truncated { .. })
+    });
     let is_own = |event: &Event| event.kind == Kind::Truncate && event.server.as_ref() == Some(server);
     let (mut log, mut truncations) = (Log::default(), Vec::new());
     for (count, write) in writes.iter().enumerate() {
@@ -354,7 +370,7 @@ fn removed(line: &EventLine, logs: &Logs) -> Option<String> {
     let server = &line.event.server;
     let index = truncated_from(line)?;
     let log = Log::replay(logs.get(server)?);
-    let removed = log.truncated.into_iter().find(|own| own[0].0.0 == index)?;
+    let removed = log.truncated.into_iter().find(|entries| entries[0].0.0 == index)?;
     let ((index, term), value, _) = removed[0];
     let value = if value == "no-op" { String::new() } else { format!(": {value}") };
     Some(match removed.len() {
@@ -369,9 +385,9 @@ fn removed(line: &EventLine, logs: &Logs) -> Option<String> {
 /// Returns when a leader first showed each index in its term, by term and index. The entry exists since then.
 fn first_seen(record: &Record) -> BTreeMap<(u64, u64), u64> {
     let mut seen = BTreeMap::new();
-    for own in record.monitoring.samples.iter().filter(|own| own.role == Some(Role::Leader)) {
-        if let (Some(term), Some(last)) = (own.term, own.last) {
-            seen.entry((term, last)).or_insert(own.at_us);
+    for sample in record.monitoring.samples.iter().filter(|sample| sample.role == Some(Role::Leader)) {
+        if let (Some(term), Some(last)) = (sample.term, sample.last) {
+            seen.entry((term, last)).or_insert(sample.at_us);
         }
     }
     seen
@@ -396,14 +412,15 @@ impl Shown<'_> {
         writes: (usize, usize),
     ) -> Option<ServerState> {
         let samples = record.monitoring.samples
-            [..record.monitoring.samples.partition_point(|own| own.at_us <= at)]
+            [..record.monitoring.samples.partition_point(|sample| sample.at_us <= at)]
             .iter();
-        let sample: &Sample = samples.rev().find(|own| own.server == *self.server && own.reachable)?;
+        let sample: &Sample =
+            samples.rev().find(|sample| sample.server == *self.server && sample.reachable)?;
         let events = record.monitoring.events
-            [..record.monitoring.events.partition_point(|own| own.at_us <= at)]
+            [..record.monitoring.events.partition_point(|line| line.at_us <= at)]
             .iter();
-        let event = events.rev().find(|own| own.event.server == *self.server && own.role().is_some());
-        let event = event.filter(|own| own.at_us > sample.at_us);
+        let event = events.rev().find(|line| line.event.server == *self.server && line.role().is_some());
+        let event = event.filter(|line| line.at_us > sample.at_us);
         let (role, term) = match event {
             Some(event) => (event.role()?, event.event.term),
             None => (sample.role?, sample.term?),
@@ -457,10 +474,12 @@ impl Shown<'_> {
         while let Some(write) = self.writes[..at_most].get(self.done) {
             match write {
                 _ if self.done < at_least => self.log.apply(write),
-                DiskWrite::State { term: own, commit: index, .. } if (*own, *index) > (term, commit) => {
+                DiskWrite::State { term: other, commit: index, .. } if (*other, *index) > (term, commit) => {
                     return;
                 }
-                DiskWrite::Entry { index, term: own, .. } if *own > term || !exists(*index, *own) => return,
+                DiskWrite::Entry { index, term: other, .. } if *other > term || !exists(*index, *other) => {
+                    return;
+                }
                 _ => self.log.apply(write),
             }
             self.done += 1;

@@ -112,14 +112,9 @@ pub fn options(record: &Record) -> Options {
             *options.starts.entry(server).or_default() += 1;
         }
     }
-    if record.is_ended() {
-        started.into_iter().for_each(|server| *options.starts.entry(server).or_default() += 1);
-    } else {
-        // The journals of running servers have no end yet, like those of killed ones.
-        let starts = 1 + record.changes.iter().filter(|change| change.is_start()).count() as u64;
-        options
-            .killed
-            .extend(record.servers.keys().flat_map(|server| (1..=starts).map(|number| (*server, number))));
+    options.is_running = !record.is_ended();
+    for server in started.into_iter().filter(|_| record.is_ended()) {
+        *options.starts.entry(server).or_default() += 1;
     }
     options
 }

@@ -36,48 +36,53 @@ impl Workers {
 
     /// Returns the time of the next request, or `u64::MAX` while all clients wait for responses.
     pub fn next_at(&self) -> u64 {
-        self.0.iter().filter_map(|own| own.worker.due_at_us()).min().unwrap_or(u64::MAX)
+        self.0.iter().filter_map(|connected| connected.worker.due_at_us()).min().unwrap_or(u64::MAX)
     }
 
     /// Returns the ids of these clients in the world.
     pub fn clients(&self) -> impl Iterator<Item = ClientId> {
-        self.0.iter().map(|own| own.client)
+        self.0.iter().map(|connected| connected.client)
     }
 
     /// Returns whether no client waits for a response.
     pub fn are_idle(&self) -> bool {
-        self.0.iter().all(|own| own.worker.due_at_us().is_some())
+        self.0.iter().all(|connected| connected.worker.due_at_us().is_some())
     }
 
     /// Sends the requests that are due.
     pub fn tick(&mut self, world: &mut World) {
         let now = world.now().0;
-        for own in self.0.iter_mut().filter(|own| own.worker.due_at_us().is_some_and(|due| due <= now)) {
-            let (key, action) = own.worker.begin(now);
+        for connected in
+            self.0.iter_mut().filter(|connected| connected.worker.due_at_us().is_some_and(|due| due <= now))
+        {
+            let (key, action) = connected.worker.begin(now);
             match request(key, action) {
-                request if !own.has_one_server => world.request(own.client, request),
+                request if !connected.has_one_server => world.request(connected.client, request),
                 ClientRequest::Execute(operation) => {
                     world.request_with_timeout(
-                        own.client,
+                        connected.client,
                         ClientRequest::ExecuteOnce(operation),
                         BOUND_TIMEOUT,
                     );
                 }
-                request => world.request_with_timeout(own.client, request, BOUND_TIMEOUT),
+                request => world.request_with_timeout(connected.client, request, BOUND_TIMEOUT),
             }
         }
     }
 
     /// Returns the operation that has ended, if the response is for one of these clients.
     pub fn receive(&mut self, finished: &FinishedRequest) -> Option<Operation> {
-        let worker = &mut self.0.iter_mut().find(|own| own.client == finished.client)?.worker;
+        let worker = &mut self.0.iter_mut().find(|connected| connected.client == finished.client)?.worker;
         let outcome = outcome(worker.action()?, &finished.response);
         worker.end(finished.at.0, outcome, reason(&finished.response))
     }
 
     /// Ends the clients. Returns their requests in progress, reads as failed and others with an unknown outcome.
     pub fn end(self, now_us: u64) -> Vec<Operation> {
-        self.0.into_iter().filter_map(|mut own| own.worker.end(now_us, Outcome::Unknown, None)).collect()
+        self.0
+            .into_iter()
+            .filter_map(|mut connected| connected.worker.end(now_us, Outcome::Unknown, None))
+            .collect()
     }
 }
 

@@ -43,8 +43,8 @@ impl LogReader {
         let system = &processes.system;
         if let Some(id) = added {
             let servers = processes.servers();
-            let own = servers.iter().find(|(_, server)| urls.contains(&url(server.peer)));
-            system.names.lock().extend(own.map(|(name, _)| (id, *name)));
+            let named = servers.iter().find(|(_, server)| urls.contains(&url(server.peer)));
+            system.names.lock().extend(named.map(|(name, _)| (id, *name)));
         }
         if msg.ends_with("starting local member") {
             *self = LogReader { term: self.term, ..LogReader::new(self.server) };
@@ -68,7 +68,8 @@ impl LogReader {
     fn event(&mut self, msg: &str, name: &dyn Fn(&str) -> Option<NodeId>) -> Option<EventKind> {
         let words: Vec<&str> = msg.split_whitespace().collect();
         let number = |text: &str| text.trim_end_matches([']', ',']).parse::<u64>().ok();
-        let after = |word: &str| words.iter().position(|own| *own == word).and_then(|at| words.get(at + 1));
+        let after =
+            |word: &str| words.iter().position(|other| *other == word).and_then(|at| words.get(at + 1));
         match &words[..] {
             [_, "became", role, "at", "term", term] => return self.change(role.parse().ok()?, number(term)?),
             ["raft.node:", _, "elected", "leader", leader, ..]

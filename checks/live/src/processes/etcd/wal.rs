@@ -29,7 +29,9 @@ enum Field<'a> {
 /// If a file cannot be read.
 pub fn read(dir: &Path, name: &dyn Fn(u64) -> Option<String>) -> Result<Vec<DiskWrite>, Failure> {
     let files = fs::read_dir(dir)?.flatten();
-    let files = files.map(|file| file.path()).filter(|path| path.extension().is_some_and(|own| own == "wal"));
+    let files = files
+        .map(|file| file.path())
+        .filter(|path| path.extension().is_some_and(|extension| extension == "wal"));
     let mut files: Vec<_> = files.collect();
     files.sort();
     let (mut writes, mut is_certain) = (Vec::new(), true);

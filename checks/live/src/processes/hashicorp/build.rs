@@ -4,9 +4,9 @@ use std::env;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::{Mutex, PoisonError};
 
 use fs_err as fs;
+use parking_lot::Mutex;
 use raftlab_units::Failure;
 
 const SOURCE: &str = include_str!("server/main.go");
@@ -36,7 +36,7 @@ pub fn build() -> Result<PathBuf, Failure> {
     let cache = cache.or_else(|| Some(env::home_dir()?.join(".cache"))).unwrap_or_else(env::temp_dir);
     let name = format!("hashicorp-{:016x}", hasher.finish());
     let (dir, program) = (cache.join("raftlab"), cache.join("raftlab").join(&name));
-    let _one = BUILDING.lock().unwrap_or_else(PoisonError::into_inner);
+    let _one = BUILDING.lock();
     if program.exists() {
         return Ok(program);
     }

@@ -51,7 +51,6 @@ use std::path::PathBuf;
 use raftlab_core::{NodeId, Rule};
 use raftlab_model::{Server, Weakening};
 use raftlab_node::journal::Record;
-use raftlab_units::Failure;
 
 pub use self::events::{Events, make_story_readable};
 pub use self::figures::{Commit, Figures, ServerFigures};

@@ -8,7 +8,7 @@
 mod protocols;
 
 use protocols::raft::{Role, Server, State, raft};
-use raftlab_explorer::{Action, Error, Mode, Property, Reads, Symmetric, System, explore};
+use raftlab_explorer::{Action, Error, Mode, Property, Reads, System, explore};
 use stateright::Expectation;
 use stateright::actor::{ActorModel, ActorModelAction, Id, Network};
 
@@ -64,8 +64,7 @@ impl System for Bounded {
 fn main() -> Result<(), Error> {
     let model = raft(3, Network::new_unordered_nonduplicating([])).max_crashes(0);
     let bounded = Bounded { model, timeouts: 2 };
-    let symmetric = Symmetric::new(&bounded, 0..3);
-    let report = explore(&symmetric).mode(Mode::Exact).max_states(5_000_000).run()?;
+    let report = explore(&bounded).interchangeable(0..3).mode(Mode::Exact).max_states(5_000_000).run()?;
 
     println!("{} states represent {} without symmetry", report.progress.states, report.full_states);
     println!("limit: {:?}", report.limit);

@@ -54,8 +54,8 @@
 //! ```
 //!
 //! [`Explorer`] has the options: limits, threads, checkpoints, disk, several machines. To make a search faster still,
-//! implement [`System`] and tell the explorer more about the model, or wrap it in [`Symmetric`] if its actors are
-//! interchangeable.
+//! implement [`System`] and tell the explorer more about the model, or declare its actors
+//! [interchangeable](Explorer::interchangeable).
 //!
 //! # Why it is fast
 //!
@@ -83,79 +83,36 @@
 //!
 //! # Where to find things
 //!
-//! | modules | purpose |
+//! | folder | purpose |
 //! |---|---|
-//! | `explorer`, `settings`, `report`, `error` | configuration, result, errors |
+//! | `api` | what a user declares and configures, and the results |
 //! | `node` | nodes that are real code, and not a model |
-//! | `trace`, `verdict` | what was found, for the browser and for continuous integration |
-//! | `system`, `symmetric`, `symmetry` | what a user can declare about a model |
-//! | `machine`, `local`, `inbox`, `global` | the model as tables; start with `machine` |
-//! | `typed` | the values behind the numbers in the tables, and the model's code |
-//! | `typed/audit` | tests whether a model is deterministic, hashed correctly, and symmetric |
-//! | `search` | levels and limits |
-//! | `search/room`, `search/spill` | growing the table of known states, and moving it to disk |
-//! | `search/checkpoint`, `tables`, `binary` | saving and resuming a search |
-//! | `worker` | expanding states, which is the hot path |
-//! | `known`, `candidate`, `fingerprint`, `cache`, `judge`, `property`, `tally` | parts of the hot path |
-//! | `visited`, `records`, `interner`, `chunks`, `lanes`, `hash`, `sync` | concurrent data structures |
-//! | `search/outcome`, `path`, `decode`, `typed/state_builder` | from numbers back to states, actions and paths |
-//! | `distributed`, `partition` | one search by several processes |
+//! | `compile` | the model as tables |
+//! | `search` | levels, threads, limits, checkpoints, the disk, several processes |
+//! | `store` | concurrent data structures |
 
-mod binary;
-mod cache;
-mod candidate;
-mod chunks;
-mod decode;
-#[cfg(feature = "distributed")]
-mod distributed;
-mod error;
-mod explorer;
-mod fingerprint;
-mod global;
-mod hash;
-mod inbox;
-mod interner;
-mod judge;
-mod known;
-mod lanes;
-mod local;
-mod machine;
+mod api;
+mod compile;
 mod node;
-// Workers always refer to a partition, but only distributed explorations create one.
-#[cfg_attr(not(feature = "distributed"), expect(dead_code))]
-mod partition;
-mod path;
-mod property;
-mod records;
-mod report;
+mod panics;
 mod search;
-mod settings;
-mod symmetric;
-mod symmetry;
-mod sync;
-mod system;
-mod tables;
-mod tally;
-mod trace;
-mod typed;
-mod verdict;
-mod visited;
-mod worker;
+mod store;
 
 #[doc = include_str!("../TUTORIAL.md")]
 pub mod tutorial {}
 
-pub use error::{ACTORS_MAX, Error};
-pub use explorer::{Explorer, explore};
-#[doc(hidden)]
-pub use node::MissingMethod;
-pub use node::{Audit, Event, Network, Node, NodeState, Nodes, Replay, Value, WithText, raft};
-pub use report::{Coverage, Distribution, Level, Limit, PANIC, Progress, Report, SharedLevel, Spilled};
-pub use settings::{Cluster, Mode, Spill};
-pub use symmetric::Symmetric;
-pub use symmetry::Permutation;
-pub use system::{
+pub use api::check::Vacuity;
+pub use api::error::{ACTORS_MAX, Error};
+pub use api::explorer::{Explorer, explore};
+pub use api::report::{Coverage, Distribution, Level, Limit, PANIC, Progress, Report, SharedLevel, Spilled};
+pub use api::settings::{Cluster, Mode, Spill};
+pub use api::symmetry::Permutation;
+pub use api::system::{
     Action, Condition, Discovery, Msg, OfAll, OfHistory, OfMessage, OfOne, OfPair, OfStep, Property, Random,
     Reads, State, Storage, System, Timer,
 };
-pub use verdict::{Vacuity, Verdict};
+#[doc(hidden)]
+pub use node::MissingMethod;
+pub use node::{Audit, Event, Network, Node, NodeState, Nodes, Replay, Value, WithText, raft};
+pub use panics::{catch_panic, panic_message};
+pub use raftlab_viewer::Verdict;

@@ -16,7 +16,6 @@
 mod actor;
 mod audit;
 mod execution;
-mod quiet;
 pub mod raft;
 mod raft_properties;
 mod regression;
@@ -33,10 +32,10 @@ use self::actor::number;
 pub use self::actor::{Event, NodeState, Replay, WithText};
 pub use self::audit::Audit;
 use self::raft::{Raft, RaftState};
-use crate::error::Error;
-use crate::report::RESTART;
-use crate::symmetry::Permutation;
-use crate::system::{Action, Discovery, Msg, Property, Reads, State, System, Timer, show};
+use crate::api::error::Error;
+use crate::api::report::RESTART;
+use crate::api::symmetry::Permutation;
+use crate::api::system::{Action, Discovery, Msg, Property, Reads, State, System, Timer, show};
 
 /// Type of messages, inputs and views. Every type with these traits implements it.
 ///
@@ -406,7 +405,7 @@ impl<N: Node> System for Nodes<N> {
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        let own = self.properties.iter().map(|(expectation, name, condition)| {
+        let listed = self.properties.iter().map(|(expectation, name, condition)| {
             let condition = *condition;
             let of_states = move |states: &[&NodeState<N>]| {
                 condition(&states.iter().map(|state| &state.view).collect::<Vec<_>>())
@@ -420,7 +419,7 @@ impl<N: Node> System for Nodes<N> {
                 name: RESTART,
                 reads: Reads::One(Box::new(move |id, state| actor.restart_matters(id, state))),
             });
-        own.chain(of_raft.into_iter().flatten()).chain(restart).collect()
+        listed.chain(of_raft.into_iter().flatten()).chain(restart).collect()
     }
 
     fn preconditions(&self) -> Vec<Property<Self>> {

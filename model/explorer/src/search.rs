@@ -1,29 +1,54 @@
 //! Breadth-first search: expands one level after another, with all threads, until no states are left or a limit is
 //! reached.
+//!
+//! | modules | purpose |
+//! |---|---|
+//! | `worker` | expanding states, which is the hot path |
+//! | `known`, `candidate`, `fingerprint`, `cache`, `evaluator`, `tally` | parts of the hot path |
+//! | `room`, `spill` | growing the table of known states, and moving it to disk |
+//! | `checkpoint` | saving and resuming a search |
+//! | `result`, `path` | from numbers back to a report and its paths |
+//! | `distributed`, `partition` | one search by several processes |
 
+mod cache;
+pub(crate) mod candidate;
 mod checkpoint;
-pub(crate) mod outcome;
+#[cfg(feature = "distributed")]
+mod distributed;
+mod evaluator;
+pub(crate) mod fingerprint;
+mod known;
+// Workers always refer to a partition, but only distributed explorations create one.
+#[cfg_attr(not(feature = "distributed"), expect(dead_code))]
+mod partition;
+mod path;
+pub(crate) mod result;
 mod room;
 mod spill;
+mod tally;
+mod worker;
 
 use std::ops::Range;
-use std::sync::Mutex;
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use self::outcome::Numbered;
+use parking_lot::Mutex;
+
+use self::candidate::LastStep;
+use self::known::Known;
+use self::partition::Partition;
+use self::result::Numbered;
 use self::room::min_slots;
 use self::spill::Files;
-use crate::candidate::LastStep;
-use crate::error::Error;
-use crate::global::lock;
-use crate::known::Known;
-use crate::machine::Machine;
-use crate::records::Records;
-use crate::report::{Level as Depth, Limit, Progress};
-use crate::settings::{Mode, Settings, Spill};
-use crate::visited::Visited;
-use crate::worker::{Level, Worker};
+use self::tally::Totals;
+use self::worker::{Level, Worker};
+use crate::api::error::Error;
+use crate::api::report::{Distribution, Level as Depth, Limit, Progress};
+use crate::api::settings::{Mode, Settings, Spill};
+use crate::compile::machine::Machine;
+use crate::store::records::Records;
+use crate::store::visited::Visited;
 
 /// Maximum number of states that a thread takes at once.
 const UNIT_STATES: u32 = 256;
@@ -45,28 +70,24 @@ pub(crate) struct Search<'a, const W: usize> {
     pub all: Vec<Range<u32>>,
     pub depth: u32,
     pub levels: Vec<Depth>,
-    pub claimed: AtomicU64,
-    pub generated: AtomicU64,
+    pub totals: Totals,
     pub first_depths: Vec<Option<u32>>,
+    /// Last step to the discovery of each property. One more place after those of the properties is for a panic.
     pub found: Vec<Option<LastStep>>,
-    pub panic: Option<(LastStep, String)>,
-    pub reported: u32,
+    /// Bit set of the properties that have a discovery in any process, by their places in `found`.
+    pub reported: u64,
     /// Bit set of the properties that the initial state violates or reaches.
-    pub initial: u32,
+    pub initial: u64,
     /// Number of states and steps before the current level.
     pub level_before: (u64, u64),
     /// Time of the last checkpoint, or of the start if there is none.
     pub last_checkpoint: Instant,
-    /// Correction to add to this process's state count to get the number of used slots (words) in the table of known
-    /// states. It can be negative (modulo 2^64), such as after states were moved to disk.
-    ///
-    /// Slots are also used by fingerprints that were looked up for or by other processes, and by states that still have
-    /// to be compared with those on disk.
-    pub other_words: AtomicU64,
     /// Files on disk, if spilling is enabled.
     pub files: Option<Files>,
     /// Progress of the other processes, as of the last synchronization.
     pub others: Others,
+    /// Statistics of all processes. Empty unless the exploration is distributed.
+    pub distribution: Distribution,
     pub limit: Option<Limit>,
     /// True if states were lost because the search ran out of 32-bit state numbers.
     pub is_full: bool,
@@ -78,6 +99,10 @@ pub(crate) struct Search<'a, const W: usize> {
     pub start: Instant,
 }
 
+/// Function that the main thread calls while the workers expand states. It waits for about the given time, and returns
+/// whether they must pause.
+pub(crate) type Wait<'w, S> = dyn FnMut(&S, Duration) -> Result<bool, Error> + 'w;
+
 /// Progress of the other processes in a distributed exploration.
 #[derive(Default)]
 pub(crate) struct Others {
@@ -86,7 +111,7 @@ pub(crate) struct Others {
     pub did: (u64, u64),
     /// Number of states of this process, as of the last synchronization. Since then, each other process is assumed to
     /// have found as many new states as this one.
-    pub own: u64,
+    pub states_here: u64,
 }
 
 impl<'a, const W: usize> Search<'a, W> {
@@ -102,16 +127,14 @@ impl<'a, const W: usize> Search<'a, W> {
             all: Vec::new(),
             depth: 0,
             levels: Vec::new(),
-            claimed: AtomicU64::new(0),
-            generated: AtomicU64::new(0),
+            totals: Totals::default(),
             first_depths: vec![None; machine.kinds.len()],
-            found: vec![None; machine.properties.names.len()],
-            panic: None,
+            found: vec![None; machine.properties.count + 1],
             reported: 0,
             initial: 0,
             level_before: (0, 0),
             last_checkpoint: Instant::now(),
-            other_words: AtomicU64::new(0),
+            distribution: Distribution::default(),
             files: None,
             others: Others::default(),
             limit: None,
@@ -141,7 +164,9 @@ impl<'a, const W: usize> Search<'a, W> {
             if let Some(error) = self.machine.error() {
                 return Err(error);
             }
-            left = if left.is_empty() { self.next_level() } else { left };
+            if left.is_empty() {
+                left = self.next_level(!self.frontier.is_empty()).unwrap_or_default();
+            }
             if left.is_empty() || self.limit.is_some() {
                 break;
             }
@@ -157,21 +182,24 @@ impl<'a, const W: usize> Search<'a, W> {
         // Properties that were violated or reached in an unfinished level are reported too.
         self.resolve()?;
         self.collect();
-        self.report()
+        let discoveries = self.discoveries()?;
+        Ok(self.report(discoveries))
     }
 
-    /// Starts the next level. Returns the states to expand, or nothing if the search is over.
-    pub fn next_level(&mut self) -> Vec<Range<u32>> {
-        if self.should_stop() || self.frontier.is_empty() {
-            return Vec::new();
-        }
-        if self.settings.max_depth.is_some_and(|max| self.depth >= max) {
-            self.limit = Some(Limit::Depth);
-            return Vec::new();
+    /// Starts the next level, if it `has_states` in any process. Returns the states to expand here, or `None` if the
+    /// search is over.
+    pub fn next_level(&mut self, has_states: bool) -> Option<Vec<Range<u32>>> {
+        let properties = &self.machine.properties;
+        let is_violated = self.reported & (u64::from(properties.always) | 1 << properties.count) != 0;
+        let is_deep = self.settings.max_depth.is_some_and(|max| self.depth >= max);
+        self.limit = self.limit.or((is_violated && !self.settings.keeps_going).then_some(Limit::Violation));
+        self.limit = self.limit.or((has_states && is_deep).then_some(Limit::Depth));
+        if self.limit.is_some() || !has_states {
+            return None;
         }
         self.depth += 1;
         self.level_before = self.counts();
-        split(&std::mem::take(&mut self.frontier))
+        Some(split(&std::mem::take(&mut self.frontier)))
     }
 
     /// Inserts and checks the initial state.
@@ -179,14 +207,10 @@ impl<'a, const W: usize> Search<'a, W> {
         let initial = self.machine.code.initial();
         let mut state = [0; W];
         state[..initial.len()].copy_from_slice(&initial);
-        let findings = self.workers[0].judge_initial(self.machine, &initial, self.machine.has_boundary);
-        let Some(findings) = findings else { return };
-        self.generated.store(1, Ordering::Relaxed);
-        let (units, pause) = (Vec::new(), AtomicBool::new(false));
-        let mut worker = self.workers.remove(0);
-        worker.insert_initial(&self.level(&units, &pause, &AtomicBool::new(false), u64::MAX), &state);
-        self.workers.insert(0, worker);
-        (self.initial, self.reported) = (findings, findings);
+        let Some(findings) = self.workers[0].evaluate_initial(self.machine, &initial) else { return };
+        self.totals.generated.store(1, Ordering::Relaxed);
+        self.with_level(&[], None, |_, workers, level| workers[0].insert_initial(level, &state));
+        (self.initial, self.reported) = (findings.into(), findings.into());
         self.next_frontier();
         self.levels.push(Depth { depth: 0, states: 1, generated: 1 });
     }
@@ -196,30 +220,33 @@ impl<'a, const W: usize> Search<'a, W> {
         Known { visited: &self.visited, records: &self.records, exact: self.exact, symmetric }
     }
 
-    pub fn level<'l>(
-        &'l self,
-        units: &'l [Range<u32>],
-        pause: &'l AtomicBool,
-        is_full: &'l AtomicBool,
-        max_words: u64,
-    ) -> Level<'l, W> {
-        Level {
+    /// Calls `work` with the workers, and with what they share while they expand `units`.
+    pub fn with_level<T>(
+        &mut self,
+        units: &[Range<u32>],
+        partition: Option<&Partition<W>>,
+        work: impl FnOnce(&Self, &mut [Worker<'a, W>], &Level<W>) -> T,
+    ) -> T {
+        let mut workers = std::mem::take(&mut self.workers);
+        let level = Level {
             machine: self.machine,
             known: self.known(),
             has_boundary: self.machine.has_boundary,
             reported: self.reported,
             units,
             next_unit: AtomicUsize::new(0),
-            left: Mutex::new(Vec::new()),
-            pause,
-            claimed: &self.claimed,
-            max_words,
-            generated: &self.generated,
-            is_full,
-            other_words: &self.other_words,
+            left: Mutex::default(),
+            pause: AtomicBool::new(false),
+            totals: &self.totals,
+            max_words: self.max_words(),
+            is_full: AtomicBool::new(false),
             defers: self.files.as_ref().is_some_and(Files::defers),
-            partition: None,
-        }
+            partition,
+        };
+        let result = work(self, &mut workers, &level);
+        self.is_full |= level.is_full.into_inner();
+        self.workers = workers;
+        result
     }
 
     /// Expands the rest of a level, until it is finished or a limit is reached. Grows the table and writes
@@ -232,15 +259,16 @@ impl<'a, const W: usize> Search<'a, W> {
             if self.limit.is_some() || self.machine.error().is_some() {
                 return Ok(left);
             }
-            left = self.expand(&left);
+            left = self.expand(&left, None, &mut |search, interval| {
+                std::thread::park_timeout(interval);
+                Ok(search.due_checkpoint().is_some())
+            })?;
             if self.limit == Some(Limit::Memory) && self.can_spill() {
                 self.limit = None;
                 self.spill_table()?;
             }
-            if self.limit.is_none() && self.is_checkpoint_due() {
-                let directory = self.settings.checkpoint.as_ref().map(|(directory, _)| directory.clone());
-                directory.map_or(Ok(()), |directory| self.save(&directory, &left))?;
-                self.last_checkpoint = Instant::now();
+            if let Some(directory) = self.due_checkpoint().filter(|_| self.limit.is_none()) {
+                self.save(directory, &left)?;
             }
         }
         self.resolve()?;
@@ -253,18 +281,18 @@ impl<'a, const W: usize> Search<'a, W> {
         Ok(left)
     }
 
-    fn is_checkpoint_due(&self) -> bool {
-        let is_alone = self.settings.cluster.is_none();
-        let checkpoint = self.settings.checkpoint.as_ref().filter(|_| is_alone);
-        checkpoint.is_some_and(|(_, every)| self.last_checkpoint.elapsed() >= *every)
+    /// Returns the directory for checkpoints if one is due, and this process explores alone.
+    fn due_checkpoint(&self) -> Option<&'a Path> {
+        let (directory, every) =
+            self.settings.checkpoint.as_ref().filter(|_| self.settings.cluster.is_none())?;
+        (self.last_checkpoint.elapsed() >= *every).then_some(directory)
     }
 
+    /// Finishes a level: counts it, and makes its new states the frontier.
     pub fn end_level(&mut self) {
-        let taken = |at: usize| self.workers.iter().any(|worker| worker.tally.taken[at] > 0);
-        for at in 0..self.first_depths.len() {
-            if self.first_depths[at].is_none() && taken(at) {
-                self.first_depths[at] = Some(self.depth);
-            }
+        self.collect();
+        for (first, taken) in self.first_depths.iter_mut().zip(&self.workers[0].tally.taken) {
+            *first = first.or((*taken > 0).then_some(self.depth));
         }
         self.next_frontier();
         let (before, after) = (self.level_before, self.counts());
@@ -272,12 +300,12 @@ impl<'a, const W: usize> Search<'a, W> {
         if generated > 0 {
             self.levels.push(Depth { depth: self.depth, states, generated });
         }
-        self.collect();
     }
 
+    /// Returns the numbers of states and of steps, in all processes together.
     pub fn counts(&self) -> (u64, u64) {
-        let own = (self.claimed.load(Ordering::Relaxed), self.generated.load(Ordering::Relaxed));
-        (own.0 + self.others.did.0, own.1 + self.others.did.1)
+        let (states, steps) = self.totals.counts();
+        (states + self.others.did.0, steps + self.others.did.1)
     }
 
     /// Replaces the frontier by the new states of this level.
@@ -300,87 +328,88 @@ impl<'a, const W: usize> Search<'a, W> {
         first.map_or(0, |first| floors.fold(first, u32::min))
     }
 
+    /// Moves the results of all threads to the first worker.
+    pub fn gather(&mut self) {
+        let (first, others) = self.workers.split_at_mut(1);
+        for other in others {
+            first[0].absorb(other);
+        }
+    }
+
     /// Collects the findings of all threads. For each property, the one with the lowest fingerprint is kept.
-    fn collect(&mut self) {
-        let of_panics = self.workers.iter_mut().filter_map(|worker| worker.panic.take());
-        self.panic = self.panic.take().into_iter().chain(of_panics).min_by(|a, b| a.0.cmp(&b.0));
-        for at in 0..self.found.len() {
-            let of_level = self.workers.iter_mut().filter_map(|worker| worker.found[at].take()).min();
-            if self.reported >> at & 1 == 0 && of_level.is_some() {
-                self.found[at] = of_level;
+    pub fn collect(&mut self) {
+        self.gather();
+        for (at, found) in self.workers[0].found.iter_mut().enumerate() {
+            if let Some(last) = found.take().filter(|_| self.reported >> at & 1 == 0) {
+                self.found[at] = Some(last);
                 self.reported |= 1 << at;
             }
         }
     }
 
-    /// Returns whether the search must stop before the next level.
-    pub fn should_stop(&mut self) -> bool {
-        let violated = self.reported & self.machine.properties.always != 0 || self.panic.is_some();
-        if self.limit.is_none() && violated && !self.settings.keeps_going {
-            self.limit = Some(Limit::Violation);
-        }
-        self.limit.is_some()
-    }
-
     /// Expands these ranges until they are finished, or a pause is requested. Returns what is left.
-    fn expand(&mut self, units: &[Range<u32>]) -> Vec<Range<u32>> {
-        let (pause, is_full) = (AtomicBool::new(false), AtomicBool::new(false));
-        let states: u64 = units.iter().map(|unit| u64::from(unit.end - unit.start)).sum();
-        let mut workers = std::mem::take(&mut self.workers);
-        let level = self.level(units, &pause, &is_full, self.max_words());
-        let mut limit = None;
-        if states < PARALLEL_MIN {
-            workers[0].run_safely(&level);
-            limit = self.reached_limit();
-        } else {
-            let (finished, watcher) = (AtomicUsize::new(0), std::thread::current());
-            std::thread::scope(|scope| {
-                for worker in &mut workers {
-                    let (level, guard) = (&level, FinishedGuard { finished: &finished, watcher: &watcher });
-                    scope.spawn(move || {
-                        let _guard = guard;
-                        worker.run_safely(level);
-                    });
-                }
-                limit = self.watch(&pause, &finished, self.settings.threads);
-            });
-        }
-        let next = level.next_unit.load(Ordering::Relaxed).min(units.len());
-        let mut left = std::mem::take(&mut *lock(&level.left));
-        left.extend_from_slice(&units[next..]);
-        self.workers = workers;
-        if is_full.load(Ordering::Relaxed) {
-            limit = Some(Limit::States);
-            self.is_full = true;
-        }
-        self.limit = limit;
-        split(&left)
+    pub fn expand(
+        &mut self,
+        units: &[Range<u32>],
+        partition: Option<&Partition<W>>,
+        wait: &mut Wait<Self>,
+    ) -> Result<Vec<Range<u32>>, Error> {
+        let (limit, left) = self.with_level(units, partition, |search, workers, level| {
+            let limit = if partition.is_none() && states(units) < PARALLEL_MIN {
+                workers[0].run_safely(level);
+                Ok(None)
+            } else {
+                search.run_threads(workers, level, wait)
+            };
+            let next = level.next_unit.load(Ordering::Relaxed).min(units.len());
+            (limit, [&level.left.lock(), &units[next..]].concat())
+        });
+        self.limit = self.is_full.then_some(Limit::States).or(limit?).or_else(|| self.reached_limit());
+        Ok(split(&left))
     }
 
-    /// Reports progress until all threads have finished, and tells them to pause if a limit is reached. Returns that
-    /// limit.
-    fn watch(&self, pause: &AtomicBool, finished: &AtomicUsize, threads: usize) -> Option<Limit> {
-        let mut limit = None;
-        let mut interval = Duration::from_micros(200);
-        while finished.load(Ordering::Acquire) < threads {
-            std::thread::park_timeout(interval);
-            interval = (interval * 2).min(PROGRESS_INTERVAL);
-            if let Some(callback) = &self.settings.on_progress {
-                callback(&self.progress());
+    /// Runs a thread for each worker. Reports progress until all have finished, and tells them to pause if there is a
+    /// reason. Returns the limit that was reached, if any.
+    fn run_threads(
+        &self,
+        workers: &mut [Worker<'a, W>],
+        level: &Level<W>,
+        wait: &mut Wait<Self>,
+    ) -> Result<Option<Limit>, Error> {
+        let threads = workers.len().min(level.units.len());
+        let (running, watcher) = (&AtomicUsize::new(threads), &std::thread::current());
+        std::thread::scope(|scope| {
+            for worker in &mut workers[..threads] {
+                scope.spawn(move || {
+                    worker.run_safely(level);
+                    running.fetch_sub(1, Ordering::Release);
+                    watcher.unpark();
+                });
             }
-            limit = limit.or_else(|| self.reached_limit());
-            if limit.is_some() || self.machine.error().is_some() || self.is_checkpoint_due() {
-                pause.store(true, Ordering::Relaxed);
+            let (mut limit, mut interval, mut next_report) =
+                (None, Duration::from_micros(200), Instant::now());
+            while running.load(Ordering::Acquire) > 0 {
+                let waited = wait(self, interval);
+                if Instant::now() >= next_report {
+                    interval = (interval * 2).min(PROGRESS_INTERVAL);
+                    next_report = Instant::now() + interval;
+                    self.settings.on_progress.iter().for_each(|report| report(&self.progress()));
+                    limit = limit.or_else(|| self.reached_limit());
+                }
+                if waited != Ok(false) || limit.is_some() || self.machine.error().is_some() {
+                    level.pause.store(true, Ordering::Relaxed);
+                }
+                waited?;
             }
-        }
-        limit
+            Ok(limit)
+        })
     }
 
     /// Returns the limit that is reached, if any.
     pub fn reached_limit(&self) -> Option<Limit> {
         let settings = self.settings;
-        let own = self.claimed.load(Ordering::Relaxed).saturating_sub(self.others.own);
-        let states = self.counts().0 + own * self.others.count;
+        let new = self.totals.counts().0.saturating_sub(self.others.states_here);
+        let states = self.counts().0 + new * self.others.count;
         let limits = [
             (Limit::Interrupt, settings.interrupt.is_some_and(|flag| flag.load(Ordering::Relaxed))),
             (Limit::Time, settings.timeout.is_some_and(|max| self.start.elapsed() >= max)),
@@ -410,27 +439,15 @@ impl<'a, const W: usize> Search<'a, W> {
 
 /// Splits ranges into parts of at most [`UNIT_STATES`] states.
 pub(crate) fn split(ranges: &[Range<u32>]) -> Vec<Range<u32>> {
-    let step = UNIT_STATES as usize;
-    let parts = |range: &Range<u32>| {
-        let end = range.end;
-        range
-            .clone()
-            .step_by(step)
+    let parts = |&Range { start, end }: &Range<u32>| {
+        (start..end)
+            .step_by(UNIT_STATES as usize)
             .map(move |start| start..end.min(start.saturating_add(UNIT_STATES)))
-            .collect::<Vec<_>>()
     };
     ranges.iter().flat_map(parts).collect()
 }
 
-/// Guard that signals the end of a thread when it is dropped, even after a panic.
-pub(crate) struct FinishedGuard<'a> {
-    pub finished: &'a AtomicUsize,
-    pub watcher: &'a std::thread::Thread,
-}
-
-impl Drop for FinishedGuard<'_> {
-    fn drop(&mut self) {
-        self.finished.fetch_add(1, Ordering::Release);
-        self.watcher.unpark();
-    }
+/// Returns the number of states in these ranges.
+pub(crate) fn states(ranges: &[Range<u32>]) -> u64 {
+    ranges.iter().map(|range| u64::from(range.end - range.start)).sum()
 }

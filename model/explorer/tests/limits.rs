@@ -6,34 +6,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use crate::protocols::raft::{Server, raft};
-use raftlab_explorer::{
-    Explorer, Limit, Mode, PANIC, Progress, Property, Report, Symmetric, System, explore,
-};
+use crate::support::explored::WithoutProperties;
+use raftlab_explorer::{Explorer, Limit, Mode, PANIC, Progress, Report, System, explore};
 use stateright::Expectation;
 use stateright::actor::{ActorModel, Network};
 
 type Raft = ActorModel<Server>;
-
-/// Raft without properties, so that no whole states are built.
-struct WithoutProperties(Raft);
-
-impl System for WithoutProperties {
-    type Actor = Server;
-    type Config = ();
-    type History = ();
-
-    fn model(&self) -> &Raft {
-        &self.0
-    }
-
-    fn properties(&self) -> Vec<Property<Self>> {
-        Vec::new()
-    }
-
-    fn has_boundary(&self) -> bool {
-        false
-    }
-}
 
 /// Creates Raft with three servers. It has 73,408 states within 7 steps, and 1,062,112 within 9.
 fn raft_with_three_servers() -> Raft {
@@ -44,7 +22,7 @@ fn run<S: System>(explorer: &Explorer<S>) -> Report<S> {
     explorer.run().expect("an exploration")
 }
 
-fn without_properties() -> WithoutProperties {
+fn without_properties() -> WithoutProperties<Raft> {
     WithoutProperties(raft_with_three_servers())
 }
 
@@ -222,8 +200,8 @@ fn reported_memory_matches_used_memory() {
 #[ignore = "ten million states, 1 GB"]
 fn raft_panics_after_twelve_steps() {
     let model = without_properties();
-    let symmetric = Symmetric::new(&model, 0..3);
-    let explorer = explore(&symmetric).keep_going().mode(Mode::Fingerprints { seed: 1 }).max_depth(12);
+    let explorer =
+        explore(&model).interchangeable(0..3).keep_going().mode(Mode::Fingerprints { seed: 1 }).max_depth(12);
     let report = explorer.run().expect("an exploration");
     let panic = report.discovery(PANIC).expect("a panic of the leader");
     println!("{} steps: {}", panic.path.len(), panic.message.as_deref().unwrap_or(""));

@@ -11,26 +11,15 @@ use std::time::Duration;
 use crate::protocols::register::History;
 use crate::protocols::{paxos, raft};
 use crate::support::lottery::lottery;
+use crate::support::{bag, queues, set};
 use raftlab_explorer::{
-    Error, Limit, Mode, Msg, Permutation, Property, Reads, Report, State, Symmetric, System, explore,
+    Error, Explorer, Limit, Mode, Msg, Permutation, Property, Reads, Report, State, System, explore,
 };
 use stateright::actor::register::{RegisterActor, RegisterActorState, RegisterMsg};
 use stateright::actor::{
     Actor, ActorModel, ActorModelState, Envelope, Id, LossyNetwork, Network, RandomChoices, Timers,
 };
 use stateright::{Expectation, Model, Rewrite, RewritePlan};
-
-fn bag<M: Eq + Hash>() -> Network<M> {
-    Network::new_unordered_nonduplicating([])
-}
-
-fn set<M: Eq + Hash>() -> Network<M> {
-    Network::new_unordered_duplicating([])
-}
-
-fn queues<M: Eq + Hash>() -> Network<M> {
-    Network::new_ordered([])
-}
 
 /// Number of orbits and number of states, for each level.
 type Orbits = Vec<(u64, u64)>;
@@ -116,12 +105,12 @@ where
     C: Sync,
     H: Clone + Debug + Hash + Eq + Rewrite<Id> + Send + Sync,
 {
-    let symmetric = Symmetric::new(model, 0..model.actors.len());
+    let symmetric = || explore(model).interchangeable(0..model.actors.len());
     let naive = orbits(model, steps as usize);
     let states: u64 = naive.iter().map(|level| level.0).sum();
     let full: u64 = naive.iter().map(|level| level.1).sum();
     assert!(states > 100 && 2 * full > 3 * states, "{states} orbits of {full} states are too few");
-    let unreduced = explore(&symmetric).symmetry(false).keep_going().max_depth(steps).run().expect("all");
+    let unreduced = symmetric().symmetry(false).keep_going().max_depth(steps).run().expect("all");
     assert_eq!(unreduced.progress.states, full);
     let check = |report: &Report<_>, setting: &str| {
         assert_eq!(report.full_states, full, "{setting}");
@@ -140,7 +129,7 @@ where
         assert_eq!(path_lengths(report), path_lengths(&unreduced), "{setting}");
     };
     for mode in [Mode::Exact, Mode::Fingerprints { seed: 1 }] {
-        let configure = || explore(&symmetric).keep_going().mode(mode).max_depth(steps);
+        let configure = || symmetric().keep_going().mode(mode).max_depth(steps);
         for threads in 1..=3 {
             let setting = format!("{mode:?}, {threads} threads");
             check(&configure().threads(threads).run().expect("an exploration"), &setting);
@@ -175,8 +164,8 @@ fn ids_in_every_part_of_a_state() {
     compare(&lottery(2, false, set()), 7);
 }
 
-fn symmetry_error<S: System>(system: &S) -> String {
-    match explore(system).keep_going().max_depth(8).max_states(200_000).run() {
+fn symmetry_error<S: System>(explorer: Explorer<S>) -> String {
+    match explorer.keep_going().max_depth(8).max_states(200_000).run() {
         Err(Error::NotSymmetric(error)) => error,
         Err(other) => panic!("another error: {other}"),
         Ok(report) => panic!("explored, with {} states", report.progress.states),
@@ -186,21 +175,20 @@ fn symmetry_error<S: System>(system: &S) -> String {
 #[test]
 fn comparing_the_order_of_ids_is_detected() {
     let model = lottery(3, true, bag());
-    assert!(symmetry_error(&Symmetric::new(&model, 0..3)).contains("an event"));
+    assert!(symmetry_error(explore(&model).interchangeable(0..3)).contains("an event"));
 }
 
 #[test]
 fn symmetry_can_be_limited_to_some_actors() {
     let model = lottery(3, false, bag());
-    let two = Symmetric::new(&model, 1..3);
-    let report = explore(&two).max_depth(5).run().expect("an exploration");
+    let report = explore(&model).interchangeable(1..3).max_depth(5).run().expect("an exploration");
     let all = explore(&model).max_depth(5).run().expect("an exploration");
     assert_eq!((report.symmetry, report.full_states), (2, all.progress.states));
 }
 
 /// Raft with a mistake in its symmetry.
-struct WithMistake<'a> {
-    system: &'a Symmetric<'a, ActorModel<raft::Server>>,
+struct WithMistake {
+    system: raft::Annotated,
     mistake: Mistake,
 }
 
@@ -218,7 +206,7 @@ enum Mistake {
     Message(fn(Envelope<&raft::Message>) -> bool),
 }
 
-impl System for WithMistake<'_> {
+impl System for WithMistake {
     type Actor = raft::Server;
     type Config = ();
     type History = ();
@@ -259,9 +247,12 @@ impl System for WithMistake<'_> {
     }
 }
 
+fn with_mistake(mistake: Mistake) -> WithMistake {
+    WithMistake { system: raft::Annotated(raft::raft(3, bag())), mistake }
+}
+
 fn error_of(mistake: Mistake) -> String {
-    let model = raft::raft(3, bag());
-    symmetry_error(&WithMistake { system: &Symmetric::new(&model, 0..3), mistake })
+    symmetry_error(explore(&with_mistake(mistake)))
 }
 
 #[test]
@@ -304,11 +295,8 @@ fn invalid_symmetry_groups_are_rejected() {
         assert!(error.contains(reason), "{error}");
     }
     // Rotations form a group, and the servers are interchangeable under it too.
-    let model = raft::raft(3, bag());
-    let symmetric = Symmetric::new(&model, 0..3);
     let rotations = Mistake::Symmetries(vec![identity, rotation, new(&[2, 0, 1])]);
-    let report =
-        explore(&WithMistake { system: &symmetric, mistake: rotations }).max_depth(5).run().expect("a group");
+    let report = explore(&with_mistake(rotations)).max_depth(5).run().expect("a group");
     assert_eq!((report.symmetry, report.full_states), (3, 5_332));
     assert!(Permutation::new(vec![0, 3, 1]).is_none());
 }
@@ -349,7 +337,7 @@ impl System for SymmetricPaxos {
 #[test]
 fn paxos_symmetry_is_rejected() {
     // Clients choose their servers by number.
-    let error = symmetry_error(&SymmetricPaxos(paxos::paxos(2, 3, bag())));
+    let error = symmetry_error(explore(&SymmetricPaxos(paxos::paxos(2, 3, bag()))));
     assert!(error.contains("initial state"), "{error}");
     // Even if the only client sends a write to every server, ballots are ordered by server.
     let client = Id::from(3);
@@ -357,6 +345,6 @@ fn paxos_symmetry_is_rejected() {
         (0..3).map(|server| Envelope { src: client, dst: Id::from(server), msg: RegisterMsg::Put(7, 'A') });
     let model = paxos::paxos(0, 3, Network::new_unordered_nonduplicating(requests));
     let model = model.actor(RegisterActor::Client { put_count: 0, server_count: 3 });
-    let error = symmetry_error(&SymmetricPaxos(model));
+    let error = symmetry_error(explore(&SymmetricPaxos(model)));
     assert!(error.contains("initial state") || error.contains("an event"), "{error}");
 }

@@ -71,7 +71,7 @@ fn main() -> Verdict {
         println!("\n== {}", check.name);
         run(check)
     });
-    verdicts.max().unwrap_or_else(|| {
+    verdicts.reduce(Verdict::worse).unwrap_or_else(|| {
         println!("There is no check with this name. Without a name, all checks run.");
         Verdict::Error
     })

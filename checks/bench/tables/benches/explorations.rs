@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use protocols::{paxos::paxos, raft::raft};
-use raftlab_explorer::{Mode, Symmetric, System, explore};
+use raftlab_explorer::{Mode, System, explore};
 use stateright::actor::Network;
 
 fn explored<S: System>(system: &S, mode: Mode, steps: Option<u32>) -> u64 {
@@ -46,9 +46,8 @@ fn explorations(criterion: &mut Criterion) {
             bencher.iter(|| assert_eq!(explored(&raft, mode, Some(8)), 277_096));
         });
     }
-    let symmetric = Symmetric::new(&raft, 0..3);
     group.bench_function("raft, symmetric", |bencher| {
-        bencher.iter(|| explored(&symmetric, Mode::Exact, Some(8)));
+        bencher.iter(|| explore(&raft).interchangeable(0..3).keep_going().max_depth(8).run().expect("an exploration"));
     });
     group.finish();
 }

@@ -4,16 +4,16 @@ use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::fmt::{self, Debug, Formatter};
 use std::hash::{Hash, Hasher};
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use stateright::actor::{Actor, Id, Out, model_timeout};
 
-use super::quiet::Quiet;
 use super::raft::{RaftState, Record};
 use super::{Node, OfInput};
-use crate::hash::{Domain, content_hash};
-use crate::symmetry::Permutation;
+use crate::api::symmetry::Permutation;
+use crate::compile::sort::sort_short;
+use crate::panics::{Print, catch};
+use crate::store::hash::{Domain, content_hash};
 
 /// A message or an input, with its text in traces.
 ///
@@ -272,7 +272,7 @@ impl<N: Node> Replay<N> {
     pub(super) fn inputs(&self, node: &N) -> Vec<InputOf<N>> {
         let mut inputs: Vec<_> = node.inputs().into_iter().map(input::<N>).collect();
         inputs.retain(|input| self.limit_of(input).is_none_or(|at| self.limits[at].0 > 0));
-        inputs.sort();
+        sort_short(&mut inputs, Ord::cmp);
         inputs.dedup();
         inputs
     }
@@ -304,12 +304,12 @@ impl<N: Node> Replay<N> {
 
     /// Returns whether a restart in this state changes the node's view, sends a message, or panics.
     pub(super) fn restart_matters(&self, id: Id, state: &NodeState<N>) -> bool {
-        let _quiet = Quiet::new();
+        let _printing = Print::Once.set();
         let matters = || {
             let (node, sent) = happen(self.recreate(number(id), &state.past.events()), &Event::Restart);
             !sent.is_empty() || node.view() != state.view
         };
-        catch_unwind(AssertUnwindSafe(matters)).unwrap_or(true)
+        catch(matters).unwrap_or(true)
     }
 
     /// Returns the state of node `id` with all nodes renamed.
@@ -318,7 +318,7 @@ impl<N: Node> Replay<N> {
         let raft = self.raft.map(|raft| raft(&view));
         let rename = |of: &InputOf<N>| input::<N>(N::rename_input(&of.value, &|id| new_id(id, by)));
         let mut inputs: Vec<_> = state.inputs.iter().map(rename).collect();
-        inputs.sort();
+        sort_short(&mut inputs, Ord::cmp);
         let past = state.past.then(Step::Renaming(by.clone()));
         // Entries can name nodes. Those that have left the view can only be renamed by repeating the past.
         let record = self.record(new_id(number(id), by), &past);
@@ -326,7 +326,7 @@ impl<N: Node> Replay<N> {
     }
 
     fn step(&self, id: Id, state: &mut Cow<NodeState<N>>, event: EventOf<N>, out: &mut Out<Self>) {
-        let _quiet = Quiet::new();
+        let _printing = Print::Once.set();
         let before = self.recreate(number(id), &state.past.events());
         let (node, sent) = happen(before, &event);
         let next = self.state(&node, Some(state), state.past.then(Step::Event(event.clone())));

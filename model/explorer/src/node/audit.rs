@@ -8,15 +8,15 @@
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry::{Occupied, Vacant};
-use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use super::actor::{EventOf, happen};
-use super::execution::{History, Idle, Outcome, Random, describe, execute};
-use super::quiet::Quiet;
+use super::execution::{History, Idle, Observation, Random, describe, execute};
 use super::{Event, Node, Nodes};
-use crate::error::Error;
-use crate::inbox::NetworkKind;
-use crate::system::show;
+use crate::api::error::Error;
+use crate::api::system::show;
+use crate::compile::inbox::NetworkKind;
+use crate::compile::sort::sort_short;
+use crate::panics::{Print, catch};
 
 /// Number of random executions before each exploration.
 pub(super) const EXECUTIONS: u64 = 500;
@@ -102,31 +102,31 @@ impl<N: Node> Nodes<N> {
     }
 
     /// Replays `past` on a new node, and returns the outcome of each event in `future`. A panic ends the list early.
-    fn outcomes(&self, id: u64, past: &[EventOf<N>], future: &[EventOf<N>]) -> Vec<Outcome<N>> {
+    fn outcomes(&self, id: u64, past: &[EventOf<N>], future: &[EventOf<N>]) -> Vec<Observation<N>> {
         let mut outcomes = Vec::new();
         let run = || {
-            let (_quiet, actor) = (Quiet::new(), &self.model.actors[0]);
+            let (_printing, actor) = (Print::Once.set(), &self.model.actors[0]);
             let mut node = actor.recreate(id, past);
             outcomes.push((node.view(), actor.inputs(&node), Vec::new()));
             for event in future {
                 let (next, mut sent) = happen(node, event);
                 node = next;
                 match NetworkKind::of(&self.model.init_network) {
-                    NetworkKind::Queues => sent.sort_by_key(|(to, _)| *to),
-                    NetworkKind::Set | NetworkKind::Bag => sent.sort(),
+                    NetworkKind::Queues => sort_short(&mut sent, |a, b| a.0.cmp(&b.0)),
+                    NetworkKind::Set | NetworkKind::Bag => sort_short(&mut sent, Ord::cmp),
                 }
                 outcomes.push((node.view(), actor.inputs(&node), sent));
             }
         };
         // A panic ends the list of outcomes. Its message is not compared.
-        let _ = catch_unwind(AssertUnwindSafe(run));
+        let _ = catch(run);
         outcomes
     }
 
     /// Returns whether the two event lists in `pasts` give node `id` equal views, but different reactions to `future`.
     fn differ(&self, id: u64, pasts: [&[EventOf<N>]; 2], future: &[EventOf<N>]) -> bool {
         let [one, other] = pasts.map(|past| self.outcomes(id, past, future));
-        let view = |outcomes: &[Outcome<N>]| outcomes.first().map(|(view, ..)| view.clone());
+        let view = |outcomes: &[Observation<N>]| outcomes.first().map(|(view, ..)| view.clone());
         view(&one).is_some() && view(&one) == view(&other) && one != other
     }
 
@@ -176,7 +176,7 @@ fn shorten<E: Clone>(events: &mut Vec<E>, holds: impl Fn(&[E]) -> bool) {
 }
 
 /// Names the first difference between two outcomes of the same event.
-fn difference<N: Node>(a: Option<&Outcome<N>>, b: Option<&Outcome<N>>) -> String {
+fn difference<N: Node>(a: Option<&Observation<N>>, b: Option<&Observation<N>>) -> String {
     let (Some(a), Some(b)) = (a, b) else { return "One of the two panics.".to_string() };
     let [of_a, of_b] = [a, b].map(|(view, ..)| show::fields(view).fields);
     let fields = of_a.iter().zip(&of_b).find(|(a, b)| a != b);

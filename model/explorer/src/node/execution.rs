@@ -1,28 +1,27 @@
 //! Random executions of a cluster of nodes.
 
 use std::collections::{BTreeSet, HashMap};
-use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use super::actor::{EventOf, InputOf, MessageOf, Sent, happen, view_key};
-use super::quiet::Quiet;
 use super::{Event, Node, Nodes};
-use crate::error::Error;
-use crate::hash::mix;
-use crate::inbox::NetworkKind;
-use crate::system::System;
+use crate::api::error::Error;
+use crate::api::system::System;
+use crate::compile::inbox::NetworkKind;
+use crate::panics::{Print, catch};
+use crate::store::hash::mix;
 
 /// Maximum number of events in an execution.
 const EVENTS_MAX: usize = 100;
 
 /// Outcome of an event at a node: its view, its possible inputs, and the messages that it sent.
-pub(super) type Outcome<N> = (<N as Node>::View, Vec<InputOf<N>>, Sent<N>);
+pub(super) type Observation<N> = (<N as Node>::View, Vec<InputOf<N>>, Sent<N>);
 
 /// Events of one node in one execution, and their outcomes.
 pub(super) struct History<N: Node> {
     pub id: u64,
     pub events: Vec<EventOf<N>>,
     /// Outcomes of the start and of each event.
-    pub outcomes: Vec<Outcome<N>>,
+    pub outcomes: Vec<Observation<N>>,
     /// Hashes of the views in `outcomes`.
     pub views: Vec<u128>,
 }
@@ -110,12 +109,12 @@ impl<N: Node> Execution<'_, N> {
         let mut events = Vec::new();
         for (place, history) in self.histories.iter().enumerate() {
             let (_, inputs, _) = &history.outcomes[history.events.len()];
-            let own = inputs.iter().cloned().map(Event::Input).chain([Event::Restart]);
-            events.extend(own.filter(may).map(|event| (place, event, None)));
+            let local = inputs.iter().cloned().map(Event::Input).chain([Event::Restart]);
+            events.extend(local.filter(may).map(|event| (place, event, None)));
             let is_first = |at: usize| {
-                let (first, own) = (&self.flights[..at], &self.flights[at]);
+                let (first, flight) = (&self.flights[..at], &self.flights[at]);
                 self.network != NetworkKind::Queues
-                    || !first.iter().any(|other| (other.from, other.to) == (own.from, own.to))
+                    || !first.iter().any(|other| (other.from, other.to) == (flight.from, flight.to))
             };
             let arrivals = self
                 .flights
@@ -143,12 +142,12 @@ impl<N: Node> Execution<'_, N> {
         }
         let node = self.nodes[place].take().expect("a running node");
         let run = || {
-            let _quiet = Quiet::new();
+            let _printing = Print::Once.set();
             let (node, sent) = happen(node, &event);
             let outcome = (node.view(), self.cluster.model.actors[place].inputs(&node), sent);
             (node, outcome)
         };
-        let result = catch_unwind(AssertUnwindSafe(run));
+        let result = catch(run);
         let is_ignored = matches!(&result, Ok((_, (view, _, sent))) if *view == before && sent.is_empty());
         if is_dead && !is_ignored {
             return Err(Error::NotDead(format!("n{id} {}", describe(&event))));
@@ -168,7 +167,7 @@ impl<N: Node> Execution<'_, N> {
     }
 
     /// Records the outcome of an event, or of the start.
-    fn record(&mut self, place: usize, node: N, mut outcome: Outcome<N>) {
+    fn record(&mut self, place: usize, node: N, mut outcome: Observation<N>) {
         let (id, key) = (self.histories[place].id, view_key(&outcome.0));
         if let Some(idle) = self.idle.get(&(id, key)) {
             outcome.1.retain(|input| !idle.contains(input));

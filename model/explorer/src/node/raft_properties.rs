@@ -5,7 +5,7 @@ use stateright::actor::Id;
 
 use super::raft::{RaftState, Record, Role};
 use super::{Node, NodeState, Nodes};
-use crate::system::{Property, Reads};
+use crate::api::system::{Property, Reads};
 
 /// A node's Raft state, and the record of its past.
 type Seen<'a> = (&'a RaftState, &'a Record);

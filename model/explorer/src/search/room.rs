@@ -4,11 +4,10 @@ use std::ops::Range;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use super::{Search, split};
-use crate::error::Error;
-use crate::known::word_count;
-use crate::report::Limit;
-use crate::visited::Visited;
-use crate::worker::Worker;
+use crate::api::error::Error;
+use crate::api::report::Limit;
+use crate::search::worker::Worker;
+use crate::store::visited::Visited;
 
 /// Initial number of slots in the table of known states. Many threads need more: see [`min_slots`].
 const INITIAL_SLOTS: usize = 1 << 15;
@@ -16,11 +15,6 @@ const INITIAL_SLOTS: usize = 1 << 15;
 const THREAD_MARGIN: usize = 1024;
 
 impl<const W: usize> Search<'_, W> {
-    /// Returns the number of used slots in the table of known states.
-    pub fn word_count(&self) -> u64 {
-        word_count(self.claimed.load(Ordering::Relaxed), self.other_words.load(Ordering::Relaxed))
-    }
-
     pub fn bytes(&self) -> usize {
         self.bytes_to_resolve()
             + self.bytes_of_threads
@@ -36,12 +30,17 @@ impl<const W: usize> Search<'_, W> {
         (slots / 5 * 4).saturating_sub(self.settings.threads * THREAD_MARGIN) as u64
     }
 
+    /// Returns whether the table may take more words before it grows.
+    pub fn has_room(&self) -> bool {
+        self.totals.words() <= self.max_words()
+    }
+
     /// Makes room for more states if the table is nearly full. Grows the table or moves it to disk. If neither is
     /// possible, stops the search with [`Limit::Memory`].
     pub fn make_room(&mut self) -> Result<(), Error> {
         self.bytes_of_threads = self.workers.iter().map(Worker::bytes).sum();
         self.peak_bytes = self.peak_bytes.max(self.bytes());
-        if self.word_count() <= self.max_words() {
+        if self.has_room() {
             return Ok(());
         }
         let (old, slots) = (self.visited.slots(), self.next_slots());
@@ -88,7 +87,7 @@ impl<const W: usize> Search<'_, W> {
         } else {
             let old = std::mem::replace(&mut self.visited, Visited::new(slots));
             self.peak_bytes = self.peak_bytes.max(self.bytes() + Visited::bytes(old.slots()));
-            old.words().for_each(|word| self.visited.put(crate::fingerprint::table_key(word), word));
+            old.words().for_each(|word| self.visited.put(crate::search::fingerprint::table_key(word), word));
         }
     }
 

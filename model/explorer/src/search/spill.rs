@@ -15,14 +15,14 @@ use std::fs::{self, File};
 use std::io::{self, BufReader, BufWriter, ErrorKind, Read, Write};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::{Search, split};
-use crate::candidate::{Candidate, StepId};
-use crate::error::Error;
-use crate::fingerprint::{OrbitFingerprints, table_key};
-use crate::report::{Limit, Spilled};
-use crate::worker::{Level, Worker};
+use crate::api::error::Error;
+use crate::api::report::{Limit, Spilled};
+use crate::search::candidate::{Candidate, StepId};
+use crate::search::fingerprint::{OrbitFingerprints, table_key};
+use crate::search::worker::{Level, Worker};
 
 /// Buffer size for reading and writing a file, in bytes.
 const BUFFER: usize = 1 << 18;
@@ -45,8 +45,8 @@ impl Files {
         static NEXT: AtomicU64 = AtomicU64::new(0);
         fs::create_dir_all(base)?;
         loop {
-            let own = format!("spill-{}-{}", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed));
-            let directory = base.join(own);
+            let name = format!("spill-{}-{}", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed));
+            let directory = base.join(name);
             match fs::create_dir(&directory) {
                 Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
                 made => {
@@ -105,11 +105,11 @@ impl Files {
         for run in &self.runs {
             let mut run = run.open()?;
             let mut advanced = Ok(());
-            deferred.retain(|&(own, _)| {
-                while advanced.is_ok() && run.next.is_some_and(|word| table_key(word) < own) {
+            deferred.retain(|&(key, _)| {
+                while advanced.is_ok() && run.next.is_some_and(|word| table_key(word) < key) {
                     advanced = run.advance();
                 }
-                run.next.map(table_key) != Some(own)
+                run.next.map(table_key) != Some(key)
             });
             advanced?;
             self.counts.read += run.read;
@@ -181,11 +181,6 @@ impl Drop for Files {
 }
 
 impl<const W: usize> Search<'_, W> {
-    fn spill_error(&self, error: &io::Error) -> Error {
-        let directory = self.files.as_ref().map(|files| &*files.directory);
-        Error::spill(directory.unwrap_or(Path::new("")), error)
-    }
-
     /// Returns whether the exploration may use the disk.
     pub fn can_spill(&self) -> bool {
         self.files.is_some()
@@ -200,11 +195,10 @@ impl<const W: usize> Search<'_, W> {
         let Some(files) = &mut self.files else { return Ok(()) };
         files.confirmed.extend(assigned);
         let written = files.write_run(self.visited.words_in_order(table_key));
-        written.map_err(|error| self.spill_error(&error))?;
+        written.map_err(|error| Error::spill(&files.directory, &error))?;
         self.peak_bytes = self.peak_bytes.max(self.bytes());
         self.visited.clear(self.slots_that_fit());
-        // The table is empty now: set `other_words` so that its sum with `claimed`, the used slots, is 0.
-        self.other_words.store(0u64.wrapping_sub(self.claimed.load(Ordering::Relaxed)), Ordering::Relaxed);
+        self.totals.set(self.totals.counts(), 0);
         let is_too_much = self.settings.max_memory.is_some_and(|max| self.bytes() >= max);
         self.limit = self.limit.or(is_too_much.then_some(Limit::Memory));
         Ok(())
@@ -231,7 +225,7 @@ impl<const W: usize> Search<'_, W> {
         assert!(!deferred.windows(2).any(is_double), "the table contains each fingerprint only once");
         let files = self.files.as_mut().expect("runs exist");
         let kept = files.keep_unknown(&mut deferred);
-        kept.map_err(|error| self.spill_error(&error))?;
+        kept.map_err(|error| Error::spill(&files.directory, &error))?;
         let mut new: Vec<u32> = deferred.into_iter().map(|(_, at)| at).collect();
         new.sort_unstable();
         self.add_new_states(&new);
@@ -242,20 +236,15 @@ impl<const W: usize> Search<'_, W> {
 
     /// Counts and checks states that are new: they were found neither in memory nor on disk.
     fn add_new_states(&mut self, new: &[u32]) {
-        let (pause, is_full) = (AtomicBool::new(false), AtomicBool::new(false));
-        let mut workers = std::mem::take(&mut self.workers);
-        let level = self.level(&[], &pause, &is_full, u64::MAX);
-        let share = new.len().div_ceil(workers.len()).max(1);
-        std::thread::scope(|scope| {
-            for (worker, part) in workers.iter_mut().zip(new.chunks(share)) {
-                let level = &level;
-                scope.spawn(move || add_deferred(worker, level, part));
-            }
+        self.with_level(&[], None, |_, workers, level| {
+            let parts = new.chunks(new.len().div_ceil(workers.len()).max(1));
+            std::thread::scope(|scope| {
+                for (worker, part) in workers.iter_mut().zip(parts) {
+                    scope.spawn(move || add_deferred(worker, level, part));
+                }
+            });
         });
-        self.workers = workers;
-        let count = new.len() as u64;
-        self.claimed.fetch_add(count, Ordering::Relaxed);
-        self.other_words.fetch_sub(count, Ordering::Relaxed);
+        self.totals.confirm(new.len() as u64);
     }
 
     /// Returns the memory that `resolve` needs to look up possibly new states on disk, in bytes.
@@ -273,13 +262,9 @@ impl<const W: usize> Search<'_, W> {
     /// Moves the parents and steps of states below `at` to disk.
     pub fn spill_links(&mut self, at: u32) -> Result<(), Error> {
         let Some(files) = self.files.as_mut().filter(|files| files.defers()) else { return Ok(()) };
-        match self.records.spill_links(&files.links(), at) {
-            Ok(written) => {
-                files.counts.written += written;
-                Ok(())
-            }
-            Err(error) => Err(self.spill_error(&error)),
-        }
+        let written = self.records.spill_links(&files.links(), at);
+        files.counts.written += written.map_err(|error| Error::spill(&files.directory, &error))?;
+        Ok(())
     }
 
     fn assigned_in_level(&mut self) -> Vec<Range<u32>> {
@@ -295,32 +280,5 @@ fn add_deferred<const W: usize>(worker: &mut Worker<W>, level: &Level<W>, new: &
         let (parent, via) = level.known.records.link_of(at);
         let fingerprint = orbit.fingerprint(level.machine, &state[..=level.machine.actors]);
         worker.add_new_state(level, &Candidate { fingerprint, check: 0, state, parent, via: StepId(via) });
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::table_key;
-    use crate::hash::mix;
-    use crate::visited::Visited;
-
-    /// Tests all fill levels, including words that were pushed past the end of the table.
-    #[test]
-    fn words_are_returned_in_order() {
-        let (mut full, mut over_the_end) = (0, 0);
-        for seed in 0..2_000u64 {
-            let visited = Visited::new(32);
-            let mut words: Vec<u64> = (0..seed % 33).map(|at| mix(seed << 8 | at).max(1)).collect();
-            for &word in &words {
-                visited.put(table_key(word), word);
-            }
-            words.sort_unstable_by_key(|&word| table_key(word));
-            let in_order: Vec<u64> = visited.words_in_order(table_key).collect();
-            assert_eq!(in_order, words, "seed {seed}");
-            full += usize::from(words.len() == 32);
-            // These are in the first of four buckets, but belong to the last.
-            over_the_end += visited.words().take(8).filter(|&word| table_key(word) >= 3 << 62).count();
-        }
-        assert!(full > 0 && over_the_end > 0, "{full} full, {over_the_end} over the end");
     }
 }

@@ -19,10 +19,9 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use super::cases::{Case, Visitor};
 use super::survey::{Survey, reported, survey};
 use crate::support::complete::Complete;
-use raftlab_explorer::{Explorer, Limit, Mode, Property, Reads, Report, System, explore};
+use raftlab_explorer::{Explorer, Limit, Mode, Property, Report, System, explore};
 use stateright::actor::{Actor, ActorModel};
 use stateright::{Checker, Model};
 
@@ -31,47 +30,55 @@ const NAIVE_MAX: usize = 20_000;
 /// Largest state space that is explored in every configuration. Larger ones are explored in three.
 const EVERY_MAX: usize = 100_000;
 
-/// A model whose properties can be left out.
-struct Subject<'a, S> {
-    system: &'a S,
-    /// True if properties and the boundary are evaluated. Otherwise no whole states are built.
-    checks_properties: bool,
+/// Number of distinct states, number of generated states, and depth. The initial state is generated once and has
+/// depth 1.
+pub type Count = (usize, usize, usize);
+
+/// Part of a state space, and its size.
+#[derive(Clone, Copy, Debug)]
+pub struct Case {
+    /// Maximum number of states on a path, or `None` for the whole state space.
+    pub within: Option<usize>,
+    /// Expected size.
+    pub count: Count,
 }
 
-impl<S: System> System for Subject<'_, S> {
+/// Describes a whole state space.
+pub fn whole(count: Count) -> Case {
+    Case { within: None, count }
+}
+
+/// Describes the paths up to the depth in `count`.
+pub fn within(count: Count) -> Case {
+    Case { within: Some(count.2), count }
+}
+
+/// A model without its properties and its boundary, so that no whole states are built.
+pub struct WithoutProperties<S>(pub S);
+
+impl<S: System> System for WithoutProperties<S> {
     type Actor = S::Actor;
     type Config = S::Config;
     type History = S::History;
 
     fn model(&self) -> &ActorModel<S::Actor, S::Config, S::History> {
-        self.system.model()
+        self.0.model()
     }
 
     fn has_boundary(&self) -> bool {
-        self.checks_properties
+        false
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        let all = self.model().properties.iter();
-        let checked = all.filter(|_| self.checks_properties);
-        let reads = |property: &stateright::Property<_>| Reads::State(property.condition);
-        checked
-            .map(|property| Property {
-                expectation: property.expectation.clone(),
-                name: property.name,
-                reads: reads(property),
-            })
-            .collect()
+        Vec::new()
     }
 }
 
 /// Configuration of an exploration.
 #[derive(Clone, Copy, Debug)]
-pub struct Setting {
-    /// Mode.
-    pub mode: Mode,
-    /// Number of threads.
-    pub threads: usize,
+struct Setting {
+    mode: Mode,
+    threads: usize,
 }
 
 fn fingerprints(seed: u64) -> Mode {
@@ -154,81 +161,51 @@ fn in_parts<S: System>(system: &S, case: Case, mode: Mode) -> Report<S> {
     report.expect("a part")
 }
 
-/// Explores each model in all configurations.
-#[derive(Default)]
-pub struct AllSettings {
-    /// Number of models explored.
-    pub cases: usize,
-    /// Number of explorations in parts.
-    pub in_parts: usize,
-}
-
-impl Visitor for AllSettings {
-    fn visit<A, C, H>(&mut self, case: Case, model: ActorModel<A, C, H>)
-    where
-        A: Actor<Msg: Ord + Send + Sync, Timer: Ord + Send + Sync, State: Send + Sync>
-            + Send
-            + Sync
-            + 'static,
-        A: Actor<Storage: Send + Sync, Random: Send + Sync>,
-        C: Send + Sync + 'static,
-        H: Clone + Debug + Hash + PartialEq + Send + Sync + 'static,
-    {
-        let system = Subject { system: &model, checks_properties: true };
-        self.cases += 1;
-        let naive = (case.count.0 <= NAIVE_MAX).then(|| survey(&system, steps(case)));
-        let mut first: Option<Survey> = naive.clone();
-        let mut compare = |report: &Report<_>, setting: Setting| {
-            assert_counts(report, case, setting);
-            let survey = reported(report);
-            assert_eq!(first.get_or_insert_with(|| survey.clone()), &survey, "{case:?}: {setting:?}");
-        };
-        for setting in settings(case.count.0) {
-            compare(&configure(&system, case, setting).run().expect("an exploration"), setting);
+/// Explores a model in all configurations.
+pub fn compare_in_all_settings<A, C, H>(case: Case, model: ActorModel<A, C, H>)
+where
+    ActorModel<A, C, H>: System<History = H> + Send + 'static,
+    A: Actor<Msg: Ord + Send + Sync, Timer: Ord + Send + Sync, State: Send + Sync>,
+    A: Actor<Storage: Send + Sync, Random: Send + Sync>,
+    H: Clone + Debug + Hash + PartialEq + Send + Sync,
+{
+    let naive = (case.count.0 <= NAIVE_MAX).then(|| survey(&model, steps(case)));
+    let mut first: Option<Survey> = naive.clone();
+    let mut compare = |report: &Report<_>, setting: Setting| {
+        assert_counts(report, case, setting);
+        let survey = reported(report);
+        assert_eq!(first.get_or_insert_with(|| survey.clone()), &survey, "{case:?}: {setting:?}");
+    };
+    for setting in settings(case.count.0) {
+        compare(&configure(&model, case, setting).run().expect("an exploration"), setting);
+    }
+    if case.count.0 <= EVERY_MAX {
+        for mode in [Mode::Exact, fingerprints(3)] {
+            compare(&in_parts(&model, case, mode), Setting { mode, threads: 0 });
         }
-        if case.count.0 <= EVERY_MAX {
-            for mode in [Mode::Exact, fingerprints(3)] {
-                compare(&in_parts(&system, case, mode), Setting { mode, threads: 0 });
-                self.in_parts += 1;
-            }
-        }
-        if let Some(mut naive) = naive {
-            // stateright does not check the states at the limit.
-            naive.found.retain(|_, &mut setting| steps(case).is_none_or(|bound| setting < bound as usize));
-            let found = found_by_stateright(Complete(model), case.within);
-            assert!(found.keys().eq(naive.found.keys()), "{case:?}: {found:?}");
-            // stateright reports the last path that it finds, which may be longer.
-            let longer = found.values().zip(naive.found.values()).all(|(last, shortest)| last >= shortest);
-            assert!(longer, "{case:?}: {found:?}");
-        }
+    }
+    if let Some(mut naive) = naive {
+        // stateright does not check the states at the limit.
+        naive.found.retain(|_, &mut setting| steps(case).is_none_or(|bound| setting < bound as usize));
+        let found = found_by_stateright(Complete(model), case.within);
+        assert!(found.keys().eq(naive.found.keys()), "{case:?}: {found:?}");
+        // stateright reports the last path that it finds, which may be longer.
+        let longer = found.values().zip(naive.found.values()).all(|(last, shortest)| last >= shortest);
+        assert!(longer, "{case:?}: {found:?}");
     }
 }
 
-/// Explores each model in one configuration, and prints the time and memory.
-pub struct OneSetting(pub Setting);
-
-impl Visitor for OneSetting {
-    fn visit<A, C, H>(&mut self, case: Case, model: ActorModel<A, C, H>)
-    where
-        A: Actor<Msg: Ord + Send + Sync, Timer: Ord + Send + Sync, State: Send + Sync>
-            + Send
-            + Sync
-            + 'static,
-        A: Actor<Storage: Send + Sync, Random: Send + Sync>,
-        C: Send + Sync + 'static,
-        H: Clone + Debug + Hash + PartialEq + Send + Sync + 'static,
-    {
-        // Only counts are compared, and none of these models has a boundary.
-        let system = Subject { system: &model, checks_properties: false };
-        let report = configure(&system, case, self.0).run().expect("an exploration");
-        assert_counts(&report, case, self.0);
-        let progress = &report.progress;
-        println!(
-            "{case:?}, {:?}: {:.1} s, {} states/s, {} MB in tables",
-            self.0,
-            progress.elapsed.as_secs_f64(),
-            progress.rate(),
-            report.peak_bytes / 1_000_000
-        );
-    }
+/// Explores a model with two threads, and prints the time and memory. Only counts are compared, and the model must
+/// have no boundary.
+pub fn compare_counts<S: System>(case: Case, model: S, mode: Mode) {
+    let (model, setting) = (WithoutProperties(model), Setting { mode, threads: 2 });
+    let report = configure(&model, case, setting).run().expect("an exploration");
+    assert_counts(&report, case, setting);
+    let progress = &report.progress;
+    println!(
+        "{case:?}, {setting:?}: {:.1} s, {} states/s, {} MB in tables",
+        progress.elapsed.as_secs_f64(),
+        progress.rate(),
+        report.peak_bytes / 1_000_000
+    );
 }

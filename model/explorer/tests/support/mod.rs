@@ -1,6 +1,5 @@
 //! Common parts of the tests.
 
-pub mod cases;
 pub mod complete;
 pub mod explored;
 pub mod features;
@@ -9,3 +8,22 @@ pub mod random_system;
 pub mod step;
 pub mod survey;
 pub mod walk;
+
+use std::hash::Hash;
+
+use stateright::actor::Network;
+
+/// Returns an unordered network that does not duplicate messages.
+pub fn bag<M: Eq + Hash>() -> Network<M> {
+    Network::new_unordered_nonduplicating([])
+}
+
+/// Returns an unordered network that duplicates messages.
+pub fn set<M: Eq + Hash>() -> Network<M> {
+    Network::new_unordered_duplicating([])
+}
+
+/// Returns an ordered network.
+pub fn queues<M: Eq + Hash>() -> Network<M> {
+    Network::new_ordered([])
+}

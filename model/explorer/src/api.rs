@@ -1,0 +1,17 @@
+//! The public interface: how a model is described, how an exploration is configured, and what it returns.
+//!
+//! | modules | purpose |
+//! |---|---|
+//! | `explorer`, `settings`, `report`, `error` | configuration, result, errors |
+//! | `system`, `symmetric`, `symmetry` | what a user can declare about a model |
+//! | `trace`, `check` | what was found, for the browser and for continuous integration |
+
+pub(crate) mod check;
+pub(crate) mod error;
+pub(crate) mod explorer;
+pub(crate) mod report;
+pub(crate) mod settings;
+pub(crate) mod symmetric;
+pub(crate) mod symmetry;
+pub(crate) mod system;
+mod trace;

@@ -1,0 +1,17 @@
+//! Compiles a model into tables while it is explored. Start with `machine`.
+//!
+//! | modules | purpose |
+//! |---|---|
+//! | `machine`, `local`, `inbox`, `global` | the model as tables |
+//! | `typed`, `property`, `sort` | the values behind the numbers in the tables, and the model's code |
+//! | `typed/audit` | tests whether a model is deterministic, hashed correctly, and symmetric |
+//! | `decode`, `typed/state_builder` | from numbers back to actions and states |
+
+mod decode;
+pub(crate) mod global;
+pub(crate) mod inbox;
+pub(crate) mod local;
+pub(crate) mod machine;
+pub(crate) mod property;
+pub(crate) mod sort;
+pub(crate) mod typed;

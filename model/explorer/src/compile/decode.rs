@@ -1,0 +1,68 @@
+//! Lists the steps from a state, and translates them to actions of stateright.
+
+use stateright::actor::ActorModelAction;
+
+use crate::api::system::{Action, System};
+use crate::compile::machine::Machine;
+use crate::compile::typed::TypedModel;
+use crate::search::candidate::StepId;
+
+impl<S: System + ?Sized> TypedModel<'_, S> {
+    /// Returns the stateright action of the step `via` from `state`.
+    pub fn action_of(&self, state: &[u32], via: StepId) -> Action<S> {
+        let (tables, machine) = (&self.tables, self.machine());
+        if via.actor() == tables.actors {
+            let (lost, ..) = machine.losses(state[tables.actors])[via.step()];
+            return ActorModelAction::Drop(self.envelope(lost).clone());
+        }
+        let cell = state[via.actor()];
+        let row = machine.row(cell);
+        let panic = if via.is_panic() { machine.panic(row.summary, state[tables.actors]) } else { None };
+        let reaction = panic.unwrap_or_else(|| row.steps[via.step()].reaction());
+        self.action(tables.cells.get(cell).local, tables.reaction(reaction).event)
+    }
+}
+
+impl Machine<'_> {
+    /// Returns the kind of action of the step `via` from `state`, as an index in [`System::kinds`].
+    pub fn kind(&self, state: &[u32], via: StepId) -> u8 {
+        if via.actor() == self.actors {
+            return self.losses(state[self.actors])[via.step()].2;
+        }
+        self.reaction(self.row(state[via.actor()]).steps[via.step()].reaction()).kind
+    }
+
+    /// Returns every step from `state`, with the next state.
+    pub fn steps(&self, state: &[u32]) -> Vec<(StepId, Vec<u32>)> {
+        let global = state[self.actors];
+        let mut steps = Vec::new();
+        let cells: Vec<_> = state[..self.actors].iter().map(|&cell| self.cells.get(cell)).collect();
+        let may_crash = self.may_crash(&cells);
+        for actor in 0..self.actors {
+            let row = self.row(state[actor]);
+            for (index, step) in row.steps.iter().enumerate() {
+                let reaction = self.reaction(step.reaction());
+                let next_global = self.apply_effect(global, reaction.effect);
+                if next_global == crate::compile::machine::NOT_AFFORDABLE || reaction.is_crash && !may_crash {
+                    continue;
+                }
+                let mut next = state.to_vec();
+                next[actor] = step.cell;
+                next[self.actors] = next_global;
+                for &(to, bundle) in &reaction.sends {
+                    next[to as usize] = self.add(state[to as usize], bundle);
+                }
+                steps.push((StepId::new(actor, index, reaction.changes_actor), next));
+            }
+        }
+        for (index, (_, effect, ..)) in self.losses(global).into_iter().enumerate() {
+            let next_global = self.apply_effect(global, effect);
+            if next_global != crate::compile::machine::NOT_AFFORDABLE {
+                let mut next = state.to_vec();
+                next[self.actors] = next_global;
+                steps.push((StepId::new(self.actors, index, false), next));
+            }
+        }
+        steps
+    }
+}

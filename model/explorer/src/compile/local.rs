@@ -1,0 +1,278 @@
+//! The state of a single actor, and its reaction to an event.
+//!
+//! The search runs actors' code only here, once for each actor state and event. Results are reused from then on.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
+
+use serde::{Deserialize, Serialize};
+use stateright::actor::{
+    Actor, ActorModelAction, Command, Envelope, Id, Out, RandomChoices, Timers, is_no_op, is_no_op_with_timer,
+};
+
+use crate::api::system::{Action, Msg, Random, State, Storage, System, Timer};
+use crate::store::hash::{Domain, content_hash};
+use crate::store::lanes::Lanes;
+
+/// The complete state of one actor, including what stateright stores for it.
+pub(crate) struct Local<S: System + ?Sized> {
+    pub actor: usize,
+    pub state: Arc<State<S>>,
+    /// Timers that are set, sorted and without duplicates.
+    pub timers: Vec<Timer<S>>,
+    pub choices: BTreeMap<String, Vec<Random<S>>>,
+    pub storage: Option<Storage<S>>,
+    pub crashed: bool,
+}
+
+/// Origin of an actor state or message, so that a checkpoint can recreate it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Origin {
+    /// Part of the initial state.
+    Start,
+    /// Created by an event at the actor state with this number.
+    Reaction(u32, Event),
+}
+
+/// Table entry of an actor state. The state itself is a [`Local`].
+pub(crate) struct KnownLocal {
+    pub actor: usize,
+    pub crashed: bool,
+    pub origin: Origin,
+    /// Position in the order of creation. Everything that this actor state was made from has a lower one.
+    pub sequence: u32,
+    /// Hash of this actor state under each renaming of the actors, for symmetry reduction.
+    pub keys: Box<[u128]>,
+    /// Bit set of the properties that this actor state violates or reaches.
+    pub findings: u32,
+    /// Id of this state's `Reaction` to each incoming message, indexed by `KnownEnvelope::ordinal`.
+    pub on_arrival: Lanes,
+    /// Messages that the actor ignores from this state on, as a bit set indexed by `KnownEnvelope::ordinal`.
+    pub dead: Lanes,
+    /// Messages whose bit in `dead` is already computed, as a bit set with the same indexes.
+    pub dead_known: Lanes,
+    /// Ids of the reactions to events without a message, such as timeouts and crashes. Computed on first use.
+    pub on_internal: OnceLock<Box<[u32]>>,
+}
+
+/// Table entry of a message, which includes its sender and receiver.
+pub(crate) struct KnownEnvelope {
+    /// Hash of this message under each renaming of the actors, for symmetry reduction.
+    pub keys: Box<[u128]>,
+    pub findings: u32,
+    /// Position among all messages that were ever sent to the receiver.
+    pub ordinal: u32,
+    /// Sender and receiver.
+    pub flow: (Id, Id),
+    pub origin: Origin,
+    pub sequence: u32,
+    /// Id of the `Reaction` that describes the loss of this message. Computed on first use.
+    pub on_loss: OnceLock<u32>,
+}
+
+/// An event at an actor. Messages, timers and choices are replaced by numbers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) enum Event {
+    /// The message with this number is delivered.
+    Deliver(u32),
+    /// The message with this number is lost. The actor does not notice.
+    Drop(u32),
+    /// The timer at this index of [`Local::timers`] fires.
+    Timeout(u32),
+    Crash,
+    Recover,
+    /// A random choice is made: index of its key, and of the value chosen.
+    Choose(u32, u32),
+}
+
+/// State of an actor after an event, and the messages that it sent.
+pub(crate) type Transition<S> = (Local<S>, Vec<Envelope<Msg<S>>>);
+
+impl Event {
+    /// Returns the number of the message that is delivered or lost, or `None` for all other events.
+    pub fn envelope(self) -> Option<u32> {
+        match self {
+            Event::Deliver(at) | Event::Drop(at) => Some(at),
+            _ => None,
+        }
+    }
+}
+
+impl<S: System + ?Sized> Clone for Local<S> {
+    fn clone(&self) -> Self {
+        let (timers, choices, storage) = (self.timers.clone(), self.choices.clone(), self.storage.clone());
+        Local { state: Arc::clone(&self.state), timers, choices, storage, ..*self }
+    }
+}
+
+impl<S: System + ?Sized> PartialEq for Local<S> {
+    fn eq(&self, other: &Self) -> bool {
+        (self.actor, &self.state, &self.timers, &self.choices, &self.storage, self.crashed)
+            == (other.actor, &other.state, &other.timers, &other.choices, &other.storage, other.crashed)
+    }
+}
+
+impl<S: System + ?Sized> Local<S> {
+    /// Runs [`Actor::on_start`]. Returns the actor's initial state, and the messages that it sends.
+    pub fn start(system: &S, actor: usize) -> Transition<S> {
+        let mut out = Out::new();
+        let state = system.model().actors[actor].on_start(Id::from(actor), &None, &mut out);
+        let mut local = Local {
+            actor,
+            state: Arc::new(state),
+            timers: Vec::new(),
+            choices: BTreeMap::new(),
+            storage: None,
+            crashed: false,
+        };
+        let sent = local.carry_out(out);
+        (local, sent)
+    }
+
+    fn id(&self) -> Id {
+        Id::from(self.actor)
+    }
+
+    /// Returns the content hash of this actor state.
+    pub fn key(&self) -> u128 {
+        content_hash(
+            Domain::Local,
+            &(self.actor, &self.state, &self.timers, &self.choices, &self.storage, self.crashed),
+        )
+    }
+
+    /// Runs the actor's code for `event`, and returns the result. stateright's `next_state` does the same for a whole
+    /// system. Returns `None` if nothing changes: stateright does not count that as a step.
+    pub fn react(
+        &self,
+        system: &S,
+        event: Event,
+        envelope: Option<&Envelope<Msg<S>>>,
+    ) -> Option<Transition<S>> {
+        let (id, actor) = (self.id(), &system.model().actors[self.actor]);
+        let mut state = Cow::Borrowed(&*self.state);
+        let mut out = Out::new();
+        let mut after = self.clone();
+        match event {
+            Event::Drop(_) => {}
+            Event::Deliver(_) => {
+                let Envelope { src, msg, .. } = envelope.filter(|_| !self.crashed)?;
+                actor.on_msg(id, &mut state, *src, msg.clone(), &mut out);
+                let is_ordered =
+                    matches!(system.model().init_network, stateright::actor::Network::Ordered(_));
+                if is_no_op(&state, &out) && !is_ordered {
+                    return None;
+                }
+            }
+            Event::Timeout(at) => {
+                let timer = &self.timers[at as usize];
+                actor.on_timeout(id, &mut state, timer, &mut out);
+                if is_no_op_with_timer(&state, &out, timer) {
+                    return None;
+                }
+                after.timers.remove(at as usize);
+            }
+            Event::Crash => {
+                after.timers.clear();
+                after.choices.clear();
+                after.crashed = true;
+            }
+            Event::Recover => {
+                state = Cow::Owned(actor.on_start(id, &self.storage, &mut out));
+                after.crashed = false;
+            }
+            Event::Choose(key, at) => {
+                let (key, choice) = self.choice(key, at);
+                actor.on_random(id, &mut state, choice, &mut out);
+                after.choices.remove(key);
+            }
+        }
+        if let Cow::Owned(state) = state {
+            after.state = Arc::new(state);
+        }
+        let sent = after.carry_out(out);
+        Some((after, sent))
+    }
+
+    fn choice(&self, key: u32, at: u32) -> (&str, &Random<S>) {
+        let (key, choices) = self.choices.iter().nth(key as usize).expect("a key of this actor");
+        (key, &choices[at as usize])
+    }
+
+    /// Executes the commands of an event handler. Returns the messages to send.
+    fn carry_out(&mut self, out: Out<S::Actor>) -> Vec<Envelope<Msg<S>>> {
+        let mut sent = Vec::new();
+        for command in out {
+            match command {
+                Command::Send(dst, msg) => sent.push(Envelope { src: self.id(), dst, msg }),
+                Command::SetTimer(timer, _) => {
+                    if let Err(place) = self.timers.binary_search(&timer) {
+                        self.timers.insert(place, timer);
+                    }
+                }
+                Command::CancelTimer(timer) => self.timers.retain(|set| *set != timer),
+                Command::ChooseRandom(key, choices) if choices.is_empty() => {
+                    self.choices.remove(&key);
+                }
+                Command::ChooseRandom(key, choices) => {
+                    self.choices.insert(key, choices);
+                }
+                Command::Save(storage) => self.storage = Some(storage),
+            }
+        }
+        sent
+    }
+
+    /// Returns the timers in stateright's representation.
+    pub fn timers_set(&self) -> Timers<Timer<S>> {
+        let mut timers = Timers::new();
+        for timer in &self.timers {
+            timers.set(timer.clone());
+        }
+        timers
+    }
+
+    /// Returns the pending random choices in stateright's representation.
+    pub fn random_choices(&self) -> RandomChoices<Random<S>> {
+        let mut choices = RandomChoices::default();
+        self.choices.iter().for_each(|(key, all)| choices.insert(key.clone(), all.clone()));
+        choices
+    }
+
+    /// Returns all events that can happen in this actor state without a message.
+    pub fn events(&self, may_crash: bool) -> Vec<Event> {
+        let places = |length: usize| 0..u32::try_from(length).expect("a number that fits");
+        let mut events: Vec<_> = places(self.timers.len()).map(Event::Timeout).collect();
+        if self.crashed {
+            events.push(Event::Recover);
+        } else if may_crash {
+            events.push(Event::Crash);
+        }
+        for (key, choices) in places(self.choices.len()).zip(self.choices.values()) {
+            events.extend(places(choices.len()).map(|at| Event::Choose(key, at)));
+        }
+        events
+    }
+
+    /// Returns the stateright action for `event`.
+    pub fn action(&self, event: Event, envelope: Option<&Envelope<Msg<S>>>) -> Action<S> {
+        match (event, envelope) {
+            (Event::Deliver(_), Some(Envelope { src, dst, msg })) => {
+                ActorModelAction::Deliver { src: *src, dst: *dst, msg: msg.clone() }
+            }
+            (Event::Drop(_), Some(envelope)) => ActorModelAction::Drop(envelope.clone()),
+            (Event::Deliver(_) | Event::Drop(_), None) => {
+                unreachable!("deliveries and losses have an envelope")
+            }
+            (Event::Timeout(at), _) => ActorModelAction::Timeout(self.id(), self.timers[at as usize].clone()),
+            (Event::Crash, _) => ActorModelAction::Crash(self.id()),
+            (Event::Recover, _) => ActorModelAction::Recover(self.id()),
+            (Event::Choose(key, at), _) => {
+                let (key, choice) = self.choice(key, at);
+                let (key, random) = (key.to_owned(), choice.clone());
+                ActorModelAction::SelectRandom { actor: self.id(), key, random }
+            }
+        }
+    }
+}

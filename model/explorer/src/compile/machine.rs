@@ -1,0 +1,319 @@
+//! The model compiled into tables.
+//!
+//! Running an actor's code and cloning its state is slow, and a search meets the same actor states again and again.
+//! So every distinct actor state, message and step gets a number, and is computed once. A state of the system is then
+//! a short array of numbers: one [`Cell`] for each actor (its state and its incoming messages), and one [`Global`]. A
+//! [`Row`] lists the steps that a cell can take. Expanding a state means looking up rows.
+//!
+//! This module handles numbers only. The values behind them, and the model's code, belong to
+//! [`TypedModel`](crate::compile::typed::TypedModel). The search reaches it through the trait [`Code`], and only for what the
+//! tables do not contain yet. So the search is compiled once, and not again for every model.
+
+mod cell;
+mod reaction;
+mod row;
+
+use std::hash::BuildHasherDefault;
+use std::ops::Deref;
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
+
+use dashmap::DashMap;
+use stateright::actor::{Id, LossyNetwork};
+
+use self::cell::Arrivals;
+pub(crate) use self::reaction::{Reaction, ReactionResult};
+use self::row::SendOnly;
+pub(crate) use self::row::{Row, Step, Summary};
+use crate::api::error::Error;
+use crate::api::symmetry::Permutation;
+use crate::api::system::System;
+use crate::compile::global::{Effect, Global};
+use crate::compile::inbox::NetworkKind;
+use crate::compile::local::{Event, KnownEnvelope, KnownLocal};
+use crate::compile::property::PropertyList;
+use crate::store::chunks::Chunks;
+use crate::store::hash::{Domain, content_hash, fold};
+use crate::store::interner::{Interner, MixHasher};
+
+/// Returned instead of a global state if a budget is used up, so that the step is impossible. No [`Global`] has this
+/// number.
+pub(crate) const NOT_AFFORDABLE: u32 = u32::MAX;
+
+/// The tables of a model, and the model's code for what they do not contain yet.
+#[derive(Clone, Copy)]
+pub(crate) struct Machine<'m> {
+    pub tables: &'m Tables,
+    pub code: &'m dyn Code,
+}
+
+/// The model's code. Actor states, messages and global states are passed by number.
+pub(crate) trait Code: Sync {
+    /// Returns the initial state as ids: each actor's `Cell` (its state and inbox), then the `Global` part.
+    fn initial(&self) -> Vec<u32>;
+
+    /// Returns a hash of the initial state and the options of the model, to notice that a checkpoint belongs to another
+    /// model.
+    fn identity(&self) -> u128;
+
+    /// Returns all events at this actor state that need no message.
+    fn events(&self, local: u32) -> Vec<Event>;
+
+    /// Runs the actor's code for an event, and returns its reaction.
+    fn react(&self, local: u32, event: Event) -> Reaction;
+
+    /// Returns the [cause](System::cause) and the [kind](System::kind) of the action that loses this message.
+    fn loss(&self, envelope: u32) -> (Option<usize>, u8);
+
+    /// Returns whether an actor in state `local` ignores the message `envelope`, now and forever.
+    fn is_dead(&self, local: u32, envelope: u32) -> bool;
+
+    /// Applies a step's effect to the part of a state that belongs to no actor: used budgets and history. Returns the
+    /// new part's number, or [`NOT_AFFORDABLE`] if the step would exceed a budget.
+    fn apply_effect(&self, global: u32, effect: u32) -> u32;
+
+    /// Returns whether the budgets in state `global` allow one more action with this cause. True if `cause` is `None`.
+    fn affords(&self, global: u32, cause: Option<u8>) -> bool;
+
+    /// Returns the properties of actor pairs that the actor states `a` and `b` violate or reach, as a bit set.
+    fn findings_of_pair(&self, a: u32, b: u32) -> u32;
+
+    /// Returns the properties of all actors together that these actor states violate or reach, as a bit set.
+    fn findings_of_all(&self, locals: &[u32]) -> u32;
+
+    /// Creates an evaluator of conditions on whole states, for one thread.
+    fn whole_states(&self) -> Box<dyn WholeStates + '_>;
+
+    /// Creates the actor state that `event` led to from the state `local`, to restore a checkpoint. Returns its number,
+    /// or `None` if the event leads nowhere.
+    fn recreate_local(&self, local: u32, event: Event) -> Option<u32>;
+
+    /// Creates the message with the content hash `key` that was sent on `event` in the state `local`, to restore a
+    /// checkpoint. Returns its number, or `None` if no such message is sent.
+    fn recreate_envelope(&self, local: u32, event: Event, key: u128) -> Option<u32>;
+
+    /// Returns the memory used by actor states, messages and histories, in bytes, without what they own on the heap.
+    fn bytes(&self) -> usize;
+}
+
+/// Evaluator of conditions on whole states: properties, and the model's boundary.
+pub(crate) trait WholeStates: Send + Sync {
+    /// Evaluates the properties that read whole states. Returns the violated or reached ones as a bit set.
+    fn findings(&mut self, state: &[u32]) -> u32;
+
+    /// Returns whether the state is within the model's boundary.
+    fn is_within(&mut self, state: &[u32]) -> bool;
+}
+
+/// An actor state and the messages in flight to that actor.
+pub(crate) struct Cell {
+    /// Contribution of the cell to the fingerprint of a state, which is a sum.
+    pub fingerprint: u64,
+    /// Steps that the actor can take with this state and inbox, computed on first use.
+    pub row: OnceLock<Row>,
+    pub local: u32,
+    pub crashed: bool,
+    /// Messages in flight to the actor. In a duplicating network, this is a bit set by ordinal: see [`Arrivals`].
+    /// Otherwise, it is a list of message numbers in the order of [`NetworkKind::put`].
+    pub inbox: Box<[u32]>,
+}
+
+/// All tables of a model.
+#[expect(clippy::struct_excessive_bools, reason = "independent facts about the model")]
+pub(crate) struct Tables {
+    pub properties: PropertyList,
+    /// Names of the kinds of actions.
+    pub kinds: &'static [&'static str],
+    pub actors: usize,
+    pub network: NetworkKind,
+    /// Symmetry group. Contains only the identity if there is no symmetry.
+    pub group: Vec<Permutation>,
+    pub seed: u64,
+    pub lossy: bool,
+    pub max_crashes: usize,
+    pub removes_dead: bool,
+    pub has_boundary: bool,
+    pub records_history: bool,
+    pub remembers_last_message: bool,
+    pub locals: Interner<KnownLocal>,
+    pub envelopes: Interner<KnownEnvelope>,
+    pub bundles: Interner<Box<[u32]>>,
+    pub cells: Interner<Cell>,
+    /// Fingerprints of each cell under each permutation: see [`Tables::fingerprints`]. Empty without symmetry.
+    pub cell_fingerprints: Chunks<AtomicU64>,
+    pub reactions: Chunks<OnceLock<Reaction>>,
+    pub reaction_count: AtomicU32,
+    /// Messages that were ever sent to each actor.
+    pub arrivals: Box<[Arrivals]>,
+    pub summaries: Interner<Summary>,
+    pub send_only: Interner<Box<[SendOnly]>>,
+    pub effects: Interner<Effect>,
+    /// Number of actor states, messages and global states created so far. Records the creation order for checkpoints.
+    created: AtomicU32,
+    pub globals: Interner<Global>,
+    pub global_fingerprints: Chunks<AtomicU64>,
+    /// Next global state, by the numbers of the previous one (upper half) and of the effect (lower half).
+    effects_applied: DashMap<u64, u32, BuildHasherDefault<MixHasher>>,
+    /// Total number of steps stored for all cells, to estimate memory in [`Machine::bytes`].
+    pub step_count: AtomicU64,
+    /// Number of words in all inboxes, for [`Machine::bytes`].
+    pub inbox_words: AtomicU64,
+    /// First error that was found in the model.
+    error: OnceLock<Error>,
+}
+
+impl Deref for Machine<'_> {
+    type Target = Tables;
+
+    fn deref(&self) -> &Tables {
+        self.tables
+    }
+}
+
+impl Tables {
+    /// Creates empty tables for `system`.
+    pub fn new<S: System + ?Sized>(
+        system: &S,
+        properties: PropertyList,
+        group: Vec<Permutation>,
+        seed: u64,
+    ) -> Tables {
+        let model = system.model();
+        let network = NetworkKind::of(&model.init_network);
+        // There are two fingerprints for each permutation. The second one tells states apart whose first ones collide.
+        let stride = 2 * group.len();
+        let tables = Tables {
+            properties,
+            kinds: system.kinds(),
+            actors: model.actors.len(),
+            network,
+            seed,
+            max_crashes: model.max_crashes,
+            lossy: model.lossy_network == LossyNetwork::Yes,
+            // A dead message at the head of a queue still blocks the messages behind it.
+            removes_dead: system.removes_dead() && network != NetworkKind::Queues,
+            has_boundary: system.has_boundary(),
+            records_history: system.records_history(),
+            remembers_last_message: system.remembers_last_message(),
+            locals: Interner::new(),
+            envelopes: Interner::new(),
+            bundles: Interner::new(),
+            cells: Interner::new(),
+            cell_fingerprints: Chunks::with_stride(stride),
+            reactions: Chunks::new(),
+            reaction_count: AtomicU32::new(0),
+            arrivals: model.actors.iter().map(|_| Arrivals::new()).collect(),
+            summaries: Interner::new(),
+            send_only: Interner::new(),
+            effects: Interner::new(),
+            created: AtomicU32::new(0),
+            globals: Interner::new(),
+            global_fingerprints: Chunks::with_stride(stride),
+            group,
+            effects_applied: DashMap::default(),
+            step_count: AtomicU64::new(0),
+            inbox_words: AtomicU64::new(0),
+            error: OnceLock::new(),
+        };
+        tables.effect_number(Effect::default());
+        tables
+    }
+
+    /// Returns the first error that was found in the model, if any.
+    pub fn error(&self) -> Option<Error> {
+        self.error.get().cloned()
+    }
+
+    pub fn record_error(&self, error: Error) {
+        self.error.get_or_init(|| error);
+    }
+
+    /// Returns the place of the next actor state, message or global state in the order of creation.
+    pub fn next_sequence(&self) -> u32 {
+        self.created.fetch_add(1, Ordering::Relaxed)
+    }
+
+    /// Returns the sender and the receiver of a message.
+    pub fn flow(&self, envelope: u32) -> (Id, Id) {
+        self.envelopes.get(envelope).flow
+    }
+
+    /// Returns what `cell` adds to the fingerprint of a state under each permutation, followed by what it adds to the
+    /// check fingerprint under each permutation. Only available with symmetry.
+    #[inline]
+    pub fn fingerprints(&self, cell: u32) -> &[AtomicU64] {
+        self.cell_fingerprints.all(cell)
+    }
+
+    /// Returns what `global` adds to the fingerprint of a state.
+    #[inline]
+    pub fn global_fingerprint(&self, global: u32) -> u64 {
+        self.global_fingerprints(global)[0].load(Ordering::Relaxed)
+    }
+
+    /// Returns what `global` adds to the fingerprint of a state under each permutation, followed by what it adds to the
+    /// check fingerprint under each permutation.
+    #[inline]
+    pub fn global_fingerprints(&self, global: u32) -> &[AtomicU64] {
+        self.global_fingerprints.all(global)
+    }
+
+    /// Sets the fingerprints of a cell or of a global state. `key` returns its content hash under the permutation with
+    /// a given index.
+    pub fn set_fingerprints(&self, fingerprints: &[AtomicU64], key: impl Fn(usize) -> u128) {
+        let order = self.group.len();
+        for by in 0..order {
+            let key = key(by);
+            fingerprints[by].store(fold(key, self.seed), Ordering::Relaxed);
+            if let Some(second) = fingerprints.get(order + by) {
+                second.store(fold(key, !self.seed), Ordering::Relaxed);
+            }
+        }
+    }
+
+    pub fn inbox_key(&self, inbox: &[u32], by: usize) -> u128 {
+        self.network.key(inbox, |at| self.envelopes.get(at).keys[by], |at| self.flow(at))
+    }
+
+    /// Returns whether one more actor may crash in a state with these cells.
+    pub fn may_crash(&self, cells: &[&Cell]) -> bool {
+        self.max_crashes > 0 && cells.iter().filter(|cell| cell.crashed).count() < self.max_crashes
+    }
+
+    /// Returns the id of an effect: a step's change to the global state. The empty effect has id 0.
+    pub fn effect_number(&self, effect: Effect) -> u32 {
+        self.effects.intern(content_hash(Domain::Effect, &effect), || effect).0
+    }
+}
+
+impl Machine<'_> {
+    /// Returns the memory used by all tables, in bytes, without what actor states own on the heap.
+    #[expect(clippy::cast_possible_truncation, reason = "sizes in memory fit in a usize")]
+    pub fn bytes(self) -> usize {
+        let known = self.locals.bytes() + self.envelopes.bytes() + self.bundles.bytes() + self.cells.bytes();
+        let steps = self.step_count.load(Ordering::Relaxed) as usize * size_of::<Step>();
+        let inboxes = self.inbox_words.load(Ordering::Relaxed) as usize * size_of::<u32>();
+        // Each cell has two allocations, with an overhead of about 16 bytes each.
+        let cells = steps + inboxes + self.cells.len() as usize * 32;
+        let fingerprints = self.cell_fingerprints.bytes();
+        known
+            + cells
+            + fingerprints
+            + self.reactions.bytes()
+            + self.globals.bytes()
+            + self.effects_applied.len() * 64
+            + self.code.bytes()
+    }
+
+    /// Returns the global state after `effect`, or [`NOT_AFFORDABLE`] if a budget is used up.
+    pub fn apply_effect(self, global: u32, effect: u32) -> u32 {
+        let key = u64::from(global) << 32 | u64::from(effect);
+        let known = self.effects_applied.get(&key).map(|next| *next);
+        known.unwrap_or_else(|| {
+            // The model's code runs outside the lock, so two threads may compute the same result.
+            let next = self.code.apply_effect(global, effect);
+            self.effects_applied.insert(key, next);
+            next
+        })
+    }
+}

@@ -1,0 +1,269 @@
+//! Cells: an actor state together with the messages in flight to that actor.
+//!
+//! In a duplicating network, an inbox is a bit set with one bit for each message that was ever sent to the actor.
+//! Sending a message that is already in flight, or removing dead messages, is then a bit operation. In the other
+//! networks an inbox is a list.
+
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU32, Ordering};
+
+use smallvec::SmallVec;
+
+use super::{Cell, Machine, Tables};
+use crate::compile::inbox::NetworkKind;
+use crate::compile::local::Event;
+use crate::store::chunks::Chunks;
+use crate::store::hash::fold;
+
+/// List of message numbers. It needs no heap allocation for up to 32 messages, and there are rarely more.
+pub(crate) type MessageList = SmallVec<[u32; 32]>;
+
+/// All messages that were ever sent to one actor, in the order of their first appearance.
+pub(crate) struct Arrivals {
+    count: AtomicU32,
+    /// Message number by ordinal. The ordinal is the message's position in the order of first appearance.
+    messages: Chunks<AtomicU32>,
+}
+
+impl Arrivals {
+    pub fn new() -> Arrivals {
+        Arrivals { count: AtomicU32::new(0), messages: Chunks::new() }
+    }
+
+    /// Adds a message that was never sent before, and returns its position in the list (its ordinal).
+    pub fn add(&self, message: u32) -> u32 {
+        let ordinal = self.count.fetch_add(1, Ordering::Relaxed);
+        self.messages.make(ordinal).store(message, Ordering::Release);
+        ordinal
+    }
+
+    #[inline]
+    fn message(&self, ordinal: u32) -> u32 {
+        self.messages.get(ordinal).load(Ordering::Acquire)
+    }
+}
+
+/// Returns the positions of the bits that are set.
+#[inline]
+fn bits(mut word: u32) -> impl Iterator<Item = u32> {
+    std::iter::from_fn(move || {
+        let bit = word.trailing_zeros();
+        word &= word.wrapping_sub(1);
+        (bit < u32::BITS).then_some(bit)
+    })
+}
+
+impl Tables {
+    /// Returns the messages in flight to the cell's actor, sorted by message number. In an ordered network, they are
+    /// sorted by sender, and then by arrival.
+    pub fn messages(&self, cell: &Cell) -> MessageList {
+        if self.network != NetworkKind::Set {
+            return cell.inbox.iter().copied().collect();
+        }
+        let actor = self.locals.get(cell.local).actor;
+        let mut messages: MessageList = self.unpacked(actor, &cell.inbox).collect();
+        messages.sort_unstable();
+        messages
+    }
+
+    fn unpacked<'m>(&'m self, actor: usize, words: &'m [u32]) -> impl Iterator<Item = u32> + 'm {
+        let messages = &self.arrivals[actor];
+        let of =
+            move |(at, &word): (u32, &u32)| bits(word).map(move |bit| messages.message(at * u32::BITS + bit));
+        (0..).zip(words).flat_map(of)
+    }
+
+    /// Converts message numbers to the representation in [`Cell::inbox`].
+    fn packed(&self, messages: &[u32]) -> Box<[u32]> {
+        if self.network != NetworkKind::Set {
+            return messages.into();
+        }
+        let mut words = Vec::new();
+        for &at in messages {
+            self.pack(&mut words, at);
+        }
+        words.into()
+    }
+
+    fn pack(&self, words: &mut Vec<u32>, message: u32) {
+        let ordinal = self.envelopes.get(message).ordinal;
+        let word = (ordinal / u32::BITS) as usize;
+        if word >= words.len() {
+            words.resize(word + 1, 0);
+        }
+        words[word] |= 1 << (ordinal % u32::BITS);
+    }
+
+    fn holds(&self, cell: &Cell, message: u32) -> bool {
+        let ordinal = self.envelopes.get(message).ordinal;
+        let word = cell.inbox.get((ordinal / u32::BITS) as usize);
+        word.is_some_and(|word| word >> (ordinal % u32::BITS) & 1 == 1)
+    }
+
+    /// Sets a bit in `words` for each message of `bundle`, a group of messages to one actor. The result is a mask for
+    /// [`Machine::is_redundant`].
+    pub fn mask(&self, words: &mut Vec<u32>, bundle: u32) {
+        for &at in self.bundles.get(bundle) {
+            self.pack(words, at);
+        }
+    }
+}
+
+impl Machine<'_> {
+    /// Returns the number of the cell with this actor state and these messages. Creates the cell if it is new.
+    pub fn cell(&self, local: u32, messages: &[u32]) -> u32 {
+        let key = self.locals.key(local).wrapping_add(self.inbox_key(messages, 0));
+        self.cell_of(key, local, || self.packed(messages))
+    }
+
+    /// Returns the number of the cell with this key. The inbox is only built if the cell is new.
+    ///
+    /// The key is the sum of the content hashes of the actor state and of each message, or in an ordered network of
+    /// each queue.
+    fn cell_of(&self, key: u128, local: u32, inbox: impl FnOnce() -> Box<[u32]>) -> u32 {
+        let make = |number| {
+            let known = self.locals.get(local);
+            let (inbox, crashed) = (inbox(), known.crashed);
+            self.inbox_words.fetch_add(inbox.len() as u64, Ordering::Relaxed);
+            let cell =
+                Cell { fingerprint: fold(key, self.seed), row: OnceLock::new(), local, crashed, inbox };
+            if self.group.len() > 1 {
+                let messages = self.messages(&cell);
+                self.set_fingerprints(self.cell_fingerprints.make_all(number), |by| match by {
+                    0 => key,
+                    _ => known.keys[by].wrapping_add(self.inbox_key(&messages, by)),
+                });
+            }
+            cell
+        };
+        self.cells.intern_at(key, make).0
+    }
+
+    /// Adds the messages of `bundle` to the inbox of cell `number`, and returns the id of the resulting cell.
+    pub fn add(&self, number: u32, bundle: u32) -> u32 {
+        let cell = self.cells.get(number);
+        let useful = self.bundles.get(bundle).iter().copied().filter(|&at| !self.is_dead(cell.local, at));
+        if self.network == NetworkKind::Queues {
+            let mut messages = cell.inbox.to_vec();
+            useful.for_each(|at| self.network.put(&mut messages, at, |at| self.flow(at)));
+            return self.cell(cell.local, &messages);
+        }
+        // The new key is known before anything is built. Usually the cell exists already.
+        let mut key = self.cells.key(number);
+        let mut added = MessageList::new();
+        for at in useful {
+            let is_set = self.network == NetworkKind::Set;
+            if !is_set || !self.holds(cell, at) && !added.contains(&at) {
+                added.push(at);
+                key = key.wrapping_add(self.envelopes.key(at));
+            }
+        }
+        if added.is_empty() {
+            return number;
+        }
+        self.cell_of(key, cell.local, || {
+            let mut inbox = cell.inbox.to_vec();
+            for &at in &added {
+                match self.network {
+                    NetworkKind::Set => self.pack(&mut inbox, at),
+                    _ => self.network.put(&mut inbox, at, |at| self.flow(at)),
+                }
+            }
+            inbox.into()
+        })
+    }
+
+    /// Returns the actor's cell (state and inbox) after `event`: without the consumed message and those that it will
+    /// ignore forever, but with the messages that it sent to itself.
+    pub fn next_cell(&self, number: u32, cell: &Cell, event: Event, local: u32, to_self: &[u32]) -> u32 {
+        let taken = match event {
+            Event::Deliver(at) if self.network != NetworkKind::Set => Some(at),
+            Event::Drop(at) => Some(at),
+            _ => None,
+        };
+        if local == cell.local && taken.is_none() && to_self.is_empty() {
+            return number;
+        }
+        if self.network == NetworkKind::Set && taken.is_none() && to_self.is_empty() {
+            return self.cell_of_changed_actor(cell, local);
+        }
+        let messages = || {
+            let mut messages = self.messages(cell).into_vec();
+            if let Some(at) = taken {
+                NetworkKind::take(&mut messages, at);
+            }
+            for &at in to_self {
+                self.network.put(&mut messages, at, |at| self.flow(at));
+            }
+            messages
+        };
+        if self.network == NetworkKind::Bag && !self.removes_dead {
+            // As in `add`: usually the cell exists already, and its inbox need not be built.
+            let of_inbox = self.cells.key(number).wrapping_sub(self.locals.key(cell.local));
+            let gone = taken.map_or(0, |at| self.envelopes.key(at));
+            let come = to_self.iter().fold(0, |sum: u128, &at| sum.wrapping_add(self.envelopes.key(at)));
+            let key = self.locals.key(local).wrapping_add(of_inbox).wrapping_sub(gone).wrapping_add(come);
+            return self.cell_of(key, local, || messages().into());
+        }
+        self.cell(local, &self.without_dead(local, messages()))
+    }
+
+    /// Returns the id of the cell with the actor state `local` and the messages of `cell`, except those that the actor
+    /// will now ignore forever. Only for duplicating networks.
+    fn cell_of_changed_actor(&self, cell: &Cell, local: u32) -> u32 {
+        let actor = self.locals.get(local).actor;
+        let mut key = self.locals.key(local);
+        let mut inbox = SmallVec::<[u32; 64]>::new();
+        for (at, &word) in (0..).zip(&cell.inbox) {
+            let kept = if word == 0 { 0 } else { word & !self.dead(local, at, word) };
+            for bit in bits(kept) {
+                let message = self.arrivals[actor].message(at * u32::BITS + bit);
+                key = key.wrapping_add(self.envelopes.key(message));
+            }
+            inbox.push(kept);
+        }
+        // Trailing zeros are removed, so that equal inboxes have equal length.
+        while inbox.last() == Some(&0) {
+            inbox.pop();
+        }
+        self.cell_of(key, local, || inbox[..].into())
+    }
+
+    /// Returns whether sending the messages in `mask` to `cell` changes nothing, because each is already in its inbox
+    /// or will be ignored forever by its actor.
+    #[cold]
+    pub fn is_redundant(&self, cell: &Cell, mask: &[u32]) -> bool {
+        (0..).zip(mask).all(|(at, &word)| {
+            let missing = word & !cell.inbox.get(at as usize).copied().unwrap_or(0);
+            missing == 0 || missing & !self.dead(cell.local, at, missing) == 0
+        })
+    }
+
+    /// Returns word `at` of the bit set of messages that an actor in state `local` ignores forever. Only the bits in
+    /// `wanted` are reliable.
+    fn dead(&self, local: u32, at: u32, wanted: u32) -> u32 {
+        if !self.removes_dead {
+            return 0;
+        }
+        let receiver = self.locals.get(local);
+        let unknown = wanted & !receiver.dead_known.bits(at);
+        if unknown != 0 {
+            let messages = &self.arrivals[receiver.actor];
+            let is_dead = |bit: &u32| self.is_dead(local, messages.message(at * u32::BITS + bit));
+            let found = bits(unknown).filter(is_dead).fold(0, |word, bit| word | 1 << bit);
+            receiver.dead.add(at, found);
+            receiver.dead_known.add(at, unknown);
+        }
+        receiver.dead.bits(at)
+    }
+
+    fn is_dead(&self, local: u32, envelope: u32) -> bool {
+        self.removes_dead && self.code.is_dead(local, envelope)
+    }
+
+    /// Returns `messages` without those that an actor in state `local` ignores, now and forever.
+    pub fn without_dead(&self, local: u32, mut messages: Vec<u32>) -> Vec<u32> {
+        messages.retain(|&envelope| !self.is_dead(local, envelope));
+        messages
+    }
+}

@@ -1,0 +1,129 @@
+//! Reactions: the result of one event at one actor state, with all parts replaced by their numbers. Each is computed
+//! once.
+
+use std::sync::atomic::Ordering;
+
+use super::{Machine, Tables};
+use crate::compile::global::{Effect, actor_index};
+use crate::compile::inbox::NetworkKind;
+use crate::compile::local::Event;
+use crate::store::hash::{Domain, content_hash};
+
+/// The result of an event at an actor state.
+pub(crate) struct Reaction {
+    /// Id of the step's `Effect`: its change to the global state, such as history and budgets. 0 means no change.
+    pub effect: u32,
+    /// Bit set of the properties that the step, the new actor state or the sent messages violate or reach.
+    pub findings: u32,
+    pub kind: u8,
+    pub cause: Option<u8>,
+    pub is_crash: bool,
+    /// True if the actor's own state changes, and not only messages.
+    pub changes_actor: bool,
+    /// Messages sent to other actors: index of the receiver, and id of the list of messages (bundle) that it gets.
+    pub sends: Box<[(u32, u32)]>,
+    pub event: Event,
+    pub result: ReactionResult,
+}
+
+pub(crate) enum ReactionResult {
+    /// No change. stateright does not count this as a step.
+    NoOp,
+    /// The actor's code panics.
+    Panic(String),
+    /// The actor changes to the state with number `local`, and sends the messages `to_self` to itself.
+    Step { local: u32, to_self: Box<[u32]> },
+    /// A message is lost. The actor does not notice.
+    Loss,
+}
+
+impl Machine<'_> {
+    /// Returns the id of the `Reaction` of an actor in state `local` to the message `envelope`.
+    pub fn on_arrival(&self, local: u32, envelope: u32) -> u32 {
+        let (lanes, ordinal) = (&self.locals.get(local).on_arrival, self.envelopes.get(envelope).ordinal);
+        lanes.get(ordinal).unwrap_or_else(|| {
+            let number = self.keep(self.code.react(local, Event::Deliver(envelope)));
+            lanes.set(ordinal, number)
+        })
+    }
+
+    /// Returns the numbers of the reactions to all events without a message in this actor state: timeouts, crashes,
+    /// recovery and random choices.
+    pub fn on_internal(&self, local: u32) -> &[u32] {
+        let known = self.locals.get(local);
+        known.on_internal.get_or_init(|| {
+            let events = self.code.events(local).into_iter();
+            events.map(|event| self.keep(self.code.react(local, event))).collect()
+        })
+    }
+
+    /// Returns the number of the reaction to the loss of a message. It is the same for every state `local` of the
+    /// receiver.
+    pub fn on_loss(&self, local: u32, envelope: u32) -> u32 {
+        *self.envelopes.get(envelope).on_loss.get_or_init(|| {
+            let reaction = self.code.react(local, Event::Drop(envelope));
+            self.keep(Reaction { result: ReactionResult::Loss, ..reaction })
+        })
+    }
+}
+
+impl Tables {
+    /// Returns the reaction with this number.
+    #[inline]
+    pub fn reaction(&self, number: u32) -> &Reaction {
+        self.reactions.get(number).get().expect("an assigned number")
+    }
+
+    fn keep(&self, reaction: Reaction) -> u32 {
+        let number = self.reaction_count.fetch_add(1, Ordering::Relaxed);
+        let _ = self.reactions.make(number).set(reaction);
+        number
+    }
+
+    /// Groups messages by receiver: bundles to other actors, messages to the sender itself, undeliverable messages.
+    #[expect(clippy::type_complexity, reason = "three lists, named by the caller")]
+    pub fn sorted(&self, sender: usize, sent: &[u32]) -> (Box<[(u32, u32)]>, Box<[u32]>, Vec<u32>) {
+        let mut to: Vec<(usize, Vec<u32>)> = Vec::new();
+        let (mut to_self, mut undeliverable) = (Vec::new(), Vec::new());
+        for &at in sent {
+            match actor_index(self.flow(at).1, self.actors) {
+                None => undeliverable.push(at),
+                Some(receiver) if receiver == sender => to_self.push(at),
+                Some(other) => match to.iter_mut().find(|(actor, _)| *actor == other) {
+                    Some((_, bundle)) => bundle.push(at),
+                    None => to.push((other, vec![at])),
+                },
+            }
+        }
+        let number = |(actor, bundle): (usize, Vec<u32>)| {
+            let bundle = self.bundles.intern(content_hash(Domain::Bundle, &bundle), || bundle.into()).0;
+            (u32::try_from(actor).expect("at most 15 actors"), bundle)
+        };
+        (to.into_iter().map(number).collect(), to_self.into(), undeliverable)
+    }
+
+    /// Returns the number of the effect that a reaction has on the global state.
+    pub fn effect(
+        &self,
+        event: Event,
+        (cause, news): (Option<u8>, Option<u32>),
+        sent: Vec<u32>,
+        undeliverable: Vec<u32>,
+    ) -> u32 {
+        let is_recorded = self.records_history;
+        let delivered = match event {
+            Event::Deliver(at) => Some(at),
+            _ => None,
+        };
+        let remembers = self.network == NetworkKind::Set && self.remembers_last_message;
+        self.effect_number(Effect {
+            cause: cause.map(usize::from),
+            news,
+            received: delivered.filter(|_| is_recorded),
+            sent: if is_recorded { sent } else { Vec::new() },
+            last: delivered.filter(|_| remembers),
+            undeliverable,
+            lost: None,
+        })
+    }
+}

@@ -1,0 +1,252 @@
+//! Checks of what the explorer assumes about a model.
+//!
+//! The tables are only correct if actors are deterministic, if hashes agree with equality, and if the declared
+//! symmetries are real. This module tests these assumptions whenever something new is computed. That happens rarely
+//! compared to its use, so the tests cost no measurable time. They are samples of what was explored, not proofs. If
+//! one fails, the exploration ends with an error.
+//!
+//! # Caveats
+//!
+//! - An actor whose result depends on the iteration order of a hash map may repeat itself by chance.
+//! - A new actor state is compared with only a few others, to find equal states with different hashes.
+//! - Only properties of one actor or of one message are tested against the symmetries.
+
+use std::fmt::Debug;
+use std::sync::atomic::Ordering;
+
+use stateright::actor::{Envelope, Id};
+
+use super::TypedModel;
+use crate::api::error::Error;
+use crate::api::symmetry::Permutation;
+use crate::api::system::{Msg, System};
+use crate::compile::global::Effect;
+use crate::compile::inbox::{NetworkKind, borrowed};
+use crate::compile::local::{Event, Local, Transition};
+use crate::compile::sort::sort_short;
+use crate::panics::catch;
+use crate::search::fingerprint::OrbitFingerprints;
+use crate::store::hash::{Domain, content_hash, mix};
+
+/// Number of reactions that are all tested against the symmetries. Of later ones, only one in [`SAMPLE_EVERY`] is
+/// tested. Histories are tested until there are more global states than this.
+const FULL_AUDIT_MAX: u32 = 10_000;
+const SAMPLE_EVERY: u64 = 64;
+/// Number of latest actor states that a new one is compared with, to find equal states with different hashes.
+const HASH_SAMPLE: u32 = 16;
+
+/// Result of running an actor's code for an event, or the message of its panic.
+pub(crate) type Answer<S> = Result<Option<Transition<S>>, String>;
+
+impl<S: System + ?Sized> TypedModel<'_, S> {
+    /// Tests that the actor's code is deterministic: a second run must give `answer` again. With symmetry, also tests
+    /// for a sample of events that a renamed actor reacts in the same way.
+    pub fn audit(&self, number: u32, event: Event, answer: &Answer<S>) {
+        let local = self.local(number);
+        let repeated = self.answer(local, event, self.envelope_of(event));
+        if !self.is_same(&repeated, answer) {
+            let (action, state) = (self.action(number, event), &local.state);
+            self.tables.record_error(Error::NotDeterministic(format!("{action:?}"), format!("{state:?}")));
+        }
+        if self.tables.group.len() > 1 {
+            let sample = self.sample(number, event);
+            if self.tables.reaction_count.load(Ordering::Relaxed) < FULL_AUDIT_MAX
+                || sample.is_multiple_of(SAMPLE_EVERY)
+            {
+                self.audit_symmetry(number, event, answer, self.permutation(sample));
+            }
+        }
+    }
+
+    pub fn answer(&self, local: &Local<S>, event: Event, envelope: Option<&Envelope<Msg<S>>>) -> Answer<S> {
+        catch(|| local.react(self.system, event, envelope))
+    }
+
+    /// Returns a pseudo-random number that depends only on the contents of the actor state and the event, so that every
+    /// exploration tests the same sample.
+    #[expect(clippy::cast_possible_truncation, reason = "any 64 bits of a hash are a hash")]
+    fn sample(&self, local: u32, event: Event) -> u64 {
+        let of_event = match event {
+            Event::Deliver(at) | Event::Drop(at) => self.tables.envelopes.key(at) as u64,
+            Event::Timeout(at) => u64::from(at),
+            Event::Choose(key, at) => u64::from(key) << 32 | u64::from(at),
+            Event::Crash | Event::Recover => 0,
+        };
+        mix(self.tables.locals.key(local) as u64 ^ mix(of_event))
+    }
+
+    /// Returns a permutation of the symmetry group other than the identity, selected by `sample`.
+    fn permutation(&self, sample: u64) -> &Permutation {
+        let others = &self.tables.group[1..];
+        &others[(mix(sample) >> 8) as usize % others.len()]
+    }
+
+    fn audit_symmetry(&self, number: u32, event: Event, answer: &Answer<S>, by: &Permutation) {
+        let local = self.local(number);
+        let permuted = self.permuted(local, by);
+        if self.permuted(&permuted, &by.inverse()) != *local {
+            self.record_asymmetry("renaming a state and back changes it", by, local);
+        }
+        if self.properties.of_local(Id::from(permuted.actor), &permuted.state)
+            != self.tables.locals.get(number).findings
+        {
+            self.record_asymmetry("a property distinguishes between the actors", by, local);
+        }
+        if let Some(at) = event.envelope() {
+            let (sent, findings) = (self.envelope(at), self.tables.envelopes.get(at).findings);
+            if self.properties.of_message(&self.permuted_envelope(sent, by)) != findings {
+                self.record_asymmetry("a property has another result for a message after renaming", by, sent);
+            }
+        }
+        let Some(permuted_event) = self.event_of_permuted(local, &permuted, event, by) else {
+            return self.record_asymmetry("a renamed actor lacks the renamed timer", by, local);
+        };
+        let envelope = self.envelope_of(event).map(|envelope| self.permuted_envelope(envelope, by));
+        let actual = self.answer(&permuted, permuted_event, envelope.as_ref());
+        let renamed = |(after, sent): &Transition<S>| {
+            (self.permuted(after, by), sent.iter().map(|sent| self.permuted_envelope(sent, by)).collect())
+        };
+        let expected =
+            answer.as_ref().map(|transition| transition.as_ref().map(renamed)).map_err(String::clone);
+        if !self.is_same(&expected, &actual) {
+            let details = (self.action(number, event), &local.state, details(&expected), details(&actual));
+            self.record_asymmetry(
+                "an event has another result after renaming (event, state, expected, actual)",
+                by,
+                &details,
+            );
+        }
+    }
+
+    /// Converts an event of the actor `local` to the same event of the renamed actor `permuted`. Only the index of a
+    /// timer can change, because timers are sorted. Returns `None` if the renamed actor lacks the timer.
+    fn event_of_permuted(
+        &self,
+        local: &Local<S>,
+        permuted: &Local<S>,
+        event: Event,
+        by: &Permutation,
+    ) -> Option<Event> {
+        let Event::Timeout(at) = event else { return Some(event) };
+        let timer = self.permuted_timer(&local.timers[at as usize], by);
+        let place = permuted.timers.binary_search(&timer).ok()?;
+        u32::try_from(place).ok().map(Event::Timeout)
+    }
+
+    /// Returns whether two results are equal. The order of messages to the same actor matters only in an ordered
+    /// network.
+    fn is_same(&self, a: &Answer<S>, b: &Answer<S>) -> bool {
+        match (a, b) {
+            (Ok(Some((a, to_a))), Ok(Some((b, to_b)))) => {
+                a == b && self.in_order(to_a) == self.in_order(to_b)
+            }
+            (Ok(None), Ok(None)) | (Err(_), Err(_)) => true,
+            _ => false,
+        }
+    }
+
+    fn in_order<'e>(&self, sent: &'e [Envelope<Msg<S>>]) -> Vec<&'e Envelope<Msg<S>>> {
+        let mut sorted: Vec<_> = sent.iter().collect();
+        if self.tables.network == NetworkKind::Queues {
+            sort_short(&mut sorted, |a, b| a.dst.cmp(&b.dst));
+        } else {
+            sort_short(&mut sorted, |a, b| (a.dst, &a.msg).cmp(&(b.dst, &b.msg)));
+        }
+        sorted
+    }
+
+    /// Tests that renaming the actors does not change the initial state.
+    pub fn audit_start(&self, state: &[u32]) {
+        if let Some(by) = OrbitFingerprints::new(self.machine()).first_change(self.machine(), state) {
+            self.record_asymmetry(
+                "renaming the actors changes the initial state",
+                &self.tables.group[by],
+                &"",
+            );
+        }
+    }
+
+    /// Tests that the history is the same whether actors are renamed before or after a message is recorded. Each
+    /// message is tested by itself, because a renamed actor may send its messages in another order.
+    pub fn audit_history(&self, history: &S::History, effect: &Effect) {
+        if self.tables.group.len() == 1 || self.tables.globals.len() > FULL_AUDIT_MAX {
+            return;
+        }
+        let model = self.system.model();
+        let received = effect.received.iter().map(|&at| (model.record_msg_in, at));
+        let sent = effect.sent.iter().map(|&at| (model.record_msg_out, at));
+        for (record, at) in received.chain(sent) {
+            let by = self.permutation(u64::from(at));
+            let permute = |history: &S::History| self.permuted_history(history, by);
+            let recorded = |history: &S::History, envelope: &Envelope<Msg<S>>| {
+                record(&model.cfg, history, borrowed(envelope)).unwrap_or(history.clone())
+            };
+            let expected = permute(&recorded(history, self.envelope(at)));
+            let actual = recorded(&permute(history), &self.permuted_envelope(self.envelope(at), by));
+            if content_hash(Domain::History, &expected) != content_hash(Domain::History, &actual) {
+                let details = (history, self.envelope(at), expected, actual);
+                self.record_asymmetry(
+                    "a message is recorded differently after renaming (history, message, expected, actual)",
+                    by,
+                    &details,
+                );
+            }
+        }
+    }
+
+    fn record_asymmetry(&self, what: &str, by: &Permutation, details: &dyn Debug) {
+        let error = format!("{what}, for the permutation {:?}\n  {details:?}", by.places());
+        self.tables.record_error(Error::NotSymmetric(error));
+    }
+
+    /// Tests that `Hash` and `PartialEq` of actor states agree.
+    ///
+    /// If the actor state `number` was known already, `same` is another state with the same hash, and both must be
+    /// equal. If it is new, `same` is `None`, and the state must differ from a sample of the others.
+    pub fn check_hash(&self, number: u32, same: Option<&Local<S>>) {
+        let stored = self.local(number);
+        if let Some(same) = same {
+            if *stored.state != *same.state {
+                let error = Error::HashLoses(format!("{:?}", stored.state), format!("{:?}", same.state));
+                self.tables.record_error(error);
+            } else if *stored != *same {
+                let (stored, same) = (format!("{stored:?}"), format!("{same:?}"));
+                self.tables.record_error(Error::PartHashLoses("timer, choice or storage", stored, same));
+            }
+            return;
+        }
+        let before = number.saturating_sub(1);
+        let sample = (number.saturating_sub(HASH_SAMPLE)..number).chain([before / 2, before / 3]);
+        for at in sample.filter(|&at| at < number) {
+            // Another thread may not have stored it yet.
+            if self.try_local(at).is_some_and(|known| known == stored) {
+                self.tables.record_error(Error::HashAdds(format!("{:?}", stored.state)));
+            }
+        }
+    }
+
+    /// Tests that the message `same` equals the message `number`, which has the same hash. `same` is `None` if the
+    /// message is new.
+    pub fn check_message_hash(&self, number: u32, same: Option<&Envelope<Msg<S>>>) {
+        let known = self.envelope(number);
+        if let Some(same) = same.filter(|&same| same != known) {
+            let error = Error::PartHashLoses("message", format!("{known:?}"), format!("{same:?}"));
+            self.tables.record_error(error);
+        }
+    }
+}
+
+impl<S: System + ?Sized> Debug for Local<S> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let kept = (&self.timers, &self.choices, &self.storage, self.crashed);
+        write!(f, "actor {}: {:?}, with timers, choices, storage, crashed {kept:?}", self.actor, self.state)
+    }
+}
+
+fn details<S: System + ?Sized>(answer: &Answer<S>) -> String {
+    match answer {
+        Ok(Some((after, sent))) => format!("{after:?}, sending {sent:?}"),
+        Ok(None) => "nothing".into(),
+        Err(_) => "a panic".into(),
+    }
+}

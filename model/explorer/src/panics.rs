@@ -1,0 +1,70 @@
+//! Panics of the code under test, which are results of an exploration.
+
+use std::any::Any;
+use std::cell::Cell;
+use std::collections::BTreeSet;
+use std::panic::{self, AssertUnwindSafe};
+use std::sync::Once;
+
+use parking_lot::Mutex;
+
+/// Setting for the panics that a thread prints.
+#[derive(Clone, Copy)]
+pub(crate) enum Print {
+    Always,
+    /// Once for each place in the code. An exploration repeats a panic many times.
+    Once,
+    Never,
+}
+
+thread_local! {
+    static PRINT: Cell<Print> = const { Cell::new(Print::Always) };
+}
+
+/// A guard that holds the previous setting, and restores it when it is dropped.
+pub(crate) struct Printing(Print);
+
+impl Print {
+    /// Applies this setting to the current thread, until the result is dropped.
+    pub fn set(self) -> Printing {
+        static HOOK: Once = Once::new();
+        HOOK.call_once(|| {
+            let (print, printed) = (panic::take_hook(), Mutex::new(BTreeSet::new()));
+            panic::set_hook(Box::new(move |panic| match PRINT.get() {
+                Print::Once if !printed.lock().insert(panic.location().map(ToString::to_string)) => {}
+                Print::Never => {}
+                Print::Always | Print::Once => print(panic),
+            }));
+        });
+        Printing(PRINT.replace(self))
+    }
+}
+
+impl Drop for Printing {
+    fn drop(&mut self) {
+        PRINT.set(self.0);
+    }
+}
+
+/// Calls a function. Returns the message of its panic as an error.
+pub(crate) fn catch<T>(function: impl FnOnce() -> T) -> Result<T, String> {
+    panic::catch_unwind(AssertUnwindSafe(function)).map_err(|panic| panic_message(&*panic))
+}
+
+/// Calls a function, and catches its panic without printing it. All other panics are printed as usual. This is for
+/// models that turn a panic of the code under test into a violated property.
+///
+/// # Errors
+///
+/// Returns the payload of the panic, which the caller must report.
+pub fn catch_panic<T>(function: impl FnOnce() -> T) -> std::thread::Result<T> {
+    let _printing = Print::Never.set();
+    panic::catch_unwind(AssertUnwindSafe(function))
+}
+
+/// Returns the message of a panic.
+pub fn panic_message(panic: &(dyn Any + Send)) -> String {
+    let text =
+        panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied());
+    text.unwrap_or("panic without a message").to_string()
+}

@@ -1,0 +1,75 @@
+//! Candidates: states that were reached by a step and may be new.
+
+use serde::{Deserialize, Serialize};
+
+use crate::store::records::State;
+
+/// Identifier of a step from a given state: index of the actor, index of the step in the row of the actor's cell, and
+/// whether the actor's own state changes. An actor index after the last actor stands for the loss of an undeliverable
+/// message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct StepId(pub u32);
+
+/// Last step on the path to a state that violates or reaches a property. Of several such steps for one property, the
+/// one with the lowest fingerprint is kept, so that the result does not depend on the order of threads.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct LastStep {
+    pub fingerprint: u64,
+    pub parent: u32,
+    pub via: StepId,
+    /// Message of the panic, if the model's code panicked in this step or in the state after it.
+    pub panic: Option<String>,
+}
+
+/// A state that may be new.
+#[derive(Clone, Copy)]
+pub(crate) struct Candidate<const W: usize> {
+    pub fingerprint: u64,
+    /// Check fingerprint: a second fingerprint, for states whose first one collides. 0 without symmetry.
+    pub check: u64,
+    pub state: State<W>,
+    pub parent: u32,
+    pub via: StepId,
+}
+
+impl StepId {
+    const STEP_BITS: u32 = 22;
+    const PANIC: usize = (1 << StepId::STEP_BITS) - 1;
+
+    #[expect(
+        clippy::cast_possible_truncation,
+        reason = "a row has fewer than four million steps, and there are at most 15 actors"
+    )]
+    pub fn new(actor: usize, step: usize, changes_actor: bool) -> StepId {
+        assert!(step < 1 << StepId::STEP_BITS, "too many steps in one row");
+        StepId(u32::from(changes_actor) << 31 | (actor as u32) << StepId::STEP_BITS | step as u32)
+    }
+
+    /// Returns the id for a panic in the code of `actor`.
+    pub fn panic(actor: usize) -> StepId {
+        StepId::new(actor, StepId::PANIC, false)
+    }
+
+    pub fn is_panic(self) -> bool {
+        self.step() == StepId::PANIC
+    }
+
+    pub fn actor(self) -> usize {
+        (self.0 << 1 >> 1 >> StepId::STEP_BITS) as usize
+    }
+
+    pub fn step(self) -> usize {
+        (self.0 & ((1 << StepId::STEP_BITS) - 1)) as usize
+    }
+
+    pub fn changes_actor(self) -> bool {
+        self.0 >> 31 == 1
+    }
+}
+
+impl<const W: usize> Candidate<W> {
+    /// Returns the step that led to this candidate state, to report a property that is violated or reached there.
+    pub fn last_step(&self) -> LastStep {
+        LastStep { fingerprint: self.fingerprint, parent: self.parent, via: self.via, panic: None }
+    }
+}

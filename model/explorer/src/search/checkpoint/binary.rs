@@ -1,0 +1,100 @@
+//! Files that consist of values in postcard, each with its length before it and a checksum after it.
+//!
+//! A checksum covers everything since the start of the file, and is verified before its value is decoded. A damaged
+//! number could otherwise be a length that exhausts the memory, or an index out of bounds.
+
+use std::fs::File;
+use std::hash::Hasher;
+use std::io::{self, BufRead, BufReader, BufWriter, Read, Write};
+use std::path::Path;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use siphasher::sip::SipHasher13;
+
+/// Number of items of a long list that are encoded as one value, to limit the memory for that.
+const BATCH: usize = 1 << 16;
+
+/// Writer for a file of values.
+pub(crate) struct Writer(BufWriter<File>, SipHasher13);
+
+/// Reader for a file that a [`Writer`] wrote. The values must be read with the types that they were written with.
+pub(crate) struct Reader(BufReader<File>, SipHasher13);
+
+impl Writer {
+    pub fn create(path: &Path) -> io::Result<Writer> {
+        Ok(Writer(BufWriter::new(File::create(path)?), SipHasher13::new()))
+    }
+
+    pub fn put(&mut self, value: &impl Serialize) -> io::Result<()> {
+        let bytes = postcard::to_stdvec(value).map_err(io::Error::other)?;
+        self.1.write(&bytes);
+        self.0.write_all(&(bytes.len() as u64).to_le_bytes())?;
+        self.0.write_all(&bytes)?;
+        self.0.write_all(&self.1.finish().to_le_bytes())
+    }
+
+    /// Writes a list of any length, in batches. The last batch is not full.
+    pub fn put_all<T: Serialize>(&mut self, mut items: impl Iterator<Item = T>) -> io::Result<()> {
+        loop {
+            let batch: Vec<T> = items.by_ref().take(BATCH).collect();
+            self.put(&batch)?;
+            if batch.len() < BATCH {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Waits until everything is on disk.
+    pub fn finish(self) -> io::Result<()> {
+        self.0.into_inner()?.sync_all()
+    }
+}
+
+impl Reader {
+    pub fn open(path: &Path) -> io::Result<Reader> {
+        Ok(Reader(BufReader::new(File::open(path)?), SipHasher13::new()))
+    }
+
+    pub fn get<T: DeserializeOwned>(&mut self) -> io::Result<T> {
+        let (length, mut bytes) = (self.number()?, Vec::new());
+        self.0.by_ref().take(length).read_to_end(&mut bytes)?;
+        self.1.write(&bytes);
+        if self.number()? != self.1.finish() {
+            return Err(damaged());
+        }
+        postcard::from_bytes(&bytes)
+            .map_err(|_| io::Error::other("not a checkpoint, or written by another version"))
+    }
+
+    /// Reads a list that [`Writer::put_all`] wrote, and calls `each` for each item.
+    pub fn get_all<T: DeserializeOwned>(
+        &mut self,
+        mut each: impl FnMut(T) -> io::Result<()>,
+    ) -> io::Result<()> {
+        loop {
+            let batch: Vec<T> = self.get()?;
+            let is_last = batch.len() < BATCH;
+            batch.into_iter().try_for_each(&mut each)?;
+            if is_last {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Returns an error if the file contains more than was read.
+    pub fn finish(mut self) -> io::Result<()> {
+        if self.0.fill_buf()?.is_empty() { Ok(()) } else { Err(damaged()) }
+    }
+
+    fn number(&mut self) -> io::Result<u64> {
+        let mut bytes = [0; 8];
+        let is_cut = |error: &io::Error| error.kind() == io::ErrorKind::UnexpectedEof;
+        self.0.read_exact(&mut bytes).map_err(|error| if is_cut(&error) { damaged() } else { error })?;
+        Ok(u64::from_le_bytes(bytes))
+    }
+}
+
+fn damaged() -> io::Error {
+    io::Error::other("the checksum is wrong: the file is damaged")
+}

@@ -1,0 +1,83 @@
+//! Saves and restores the tables of a [`Machine`].
+//!
+//! Actor states are never serialized. The file contains how each was created, and restoring it runs the actors' code
+//! again. A content hash detects whether the result is still the same. So user types need not be serializable, and a
+//! changed model is noticed.
+
+use std::io;
+
+use serde::{Deserialize, Serialize};
+
+use super::binary::{Reader, Writer};
+use crate::compile::global::Effect;
+use crate::compile::local::Origin;
+use crate::compile::machine::Machine;
+
+/// A saved actor state, message or global state: its number, and the step that produced it. Restoring repeats that step.
+#[derive(Serialize, Deserialize)]
+enum Creation {
+    Local(u32, u128, Origin),
+    Envelope(u32, u128, Origin),
+    Global(u32, Option<(u32, Effect)>),
+}
+
+impl Machine<'_> {
+    /// Writes everything that is needed to restore the tables.
+    pub fn save(&self, to: &mut Writer) -> io::Result<()> {
+        let mut creations = Vec::new();
+        for at in 0..self.locals.len() {
+            let known = self.locals.get(at);
+            creations.push((known.sequence, Creation::Local(at, self.locals.key(at), known.origin)));
+        }
+        for at in 0..self.envelopes.len() {
+            let known = self.envelopes.get(at);
+            creations.push((known.sequence, Creation::Envelope(at, self.envelopes.key(at), known.origin)));
+        }
+        for at in 0..self.globals.len() {
+            let known = self.globals.get(at);
+            let origin = known.origin.map(|(global, effect)| (global, self.effects.get(effect).clone()));
+            creations.push((known.sequence, Creation::Global(at, origin)));
+        }
+        creations.sort_unstable_by_key(|(sequence, _)| *sequence);
+        to.put_all(creations.into_iter().map(|(_, creation)| creation))?;
+        let cells = (0..self.cells.len()).map(|at| (at, self.cells.get(at)));
+        to.put_all(cells.map(|(at, cell)| (at, cell.local, self.messages(cell).into_vec())))?;
+        to.put(&[self.locals.len(), self.envelopes.len(), self.globals.len(), self.cells.len()])
+    }
+
+    /// Recreates all tables, in a machine that has only its initial state.
+    pub fn restore(&self, from: &mut Reader) -> io::Result<()> {
+        let changed = || io::Error::other("the model has changed: an actor behaves differently");
+        from.get_all(|creation| self.recreate(creation).then_some(()).ok_or_else(changed))?;
+        from.get_all(|(number, local, inbox): (u32, u32, Vec<u32>)| {
+            self.cells.number_from(number);
+            (self.cell(local, &inbox) == number).then_some(()).ok_or_else(changed)
+        })?;
+        let [locals, envelopes, globals, cells] = from.get()?;
+        self.locals.number_from(locals);
+        self.envelopes.number_from(envelopes);
+        self.globals.number_from(globals);
+        self.cells.number_from(cells);
+        Ok(())
+    }
+
+    /// Recreates one table entry under its old number. Returns whether it is the same as before.
+    fn recreate(&self, creation: Creation) -> bool {
+        match creation {
+            Creation::Local(at, key, Origin::Start) => self.locals.key(at) == key,
+            Creation::Local(at, key, Origin::Reaction(local, event)) => {
+                self.locals.number_from(at);
+                self.code.recreate_local(local, event) == Some(at) && self.locals.key(at) == key
+            }
+            Creation::Envelope(at, key, Origin::Start) => self.envelopes.key(at) == key,
+            Creation::Envelope(at, key, Origin::Reaction(local, event)) => {
+                self.envelopes.number_from(at);
+                self.code.recreate_envelope(local, event, key) == Some(at)
+            }
+            Creation::Global(at, origin) => origin.is_none_or(|(global, effect)| {
+                self.globals.number_from(at);
+                self.code.apply_effect(global, self.effect_number(effect)) == at
+            }),
+        }
+    }
+}

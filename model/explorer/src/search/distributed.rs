@@ -1,0 +1,50 @@
+//! Distributed exploration: several processes, possibly on several machines, explore one model.
+//!
+//! **Ownership.** Every process runs the same model. The fingerprint of a state determines which process **owns** it,
+//! and only the owner decides whether a state is new.
+//!
+//! **First levels.** Initially all processes explore the same states, without communication. When a level is large
+//! enough, each process keeps only the states that it owns.
+//!
+//! **Queries.** From then on, each process expands its own states. For every fingerprint that it meets for the first
+//! time, it asks the owner: is this new? The answer is one bit. If it is yes, the state stays with the process that
+//! asked. So a state costs 8 bytes and one bit of traffic, and user types are never serialized.
+//!
+//! A single table contains both the fingerprints that a process owns and those that it asked for. The two sets are
+//! disjoint, since each fingerprint has one owner. So the hot path is the same as in a single process, except for one
+//! check when a state is not in the table.
+//!
+//! | module | purpose |
+//! |---|---|
+//! | [`connection`] | sockets that notice when a process is lost |
+//! | [`link`] | the dataflow that carries queries and answers, and knows when none are on their way |
+//! | [`message`] | the messages |
+//! | [`partition`](crate::search::partition) | ownership, and the queues between worker threads and the dataflow |
+//! | [`round`] | one round: all processes expand states until none are left and no message is on its way |
+//! | [`levels`] | the loop over all levels, with decisions and checkpoints |
+//! | [`witness`] | paths to discoveries |
+//!
+//! # Rounds
+//!
+//! A level takes one or more **rounds**. A round ends when timely's progress tracking shows that no process will send
+//! queries in it any more and all answers have arrived. Then the processes exchange their counts, findings, limits
+//! and errors. From these, all of them draw the same conclusions: whether the level is finished, who reports a
+//! finding, and whether to stop. A process that reaches a limit, or wants a checkpoint, asks all others to end the
+//! round early. The rest of the level follows in the next round.
+//!
+//! # Caveats
+//!
+//! - Work is not balanced: a new state stays with the process that found it. [`Distribution::imbalance`] measures the
+//!   cost.
+//! - If a process is lost, the exploration ends with an error in all others. It can be resumed from the last common
+//!   checkpoint, with the same number of processes.
+//! - Connections are neither encrypted nor authenticated. Use a private network.
+//!
+//! [`Distribution::imbalance`]: crate::Distribution::imbalance
+
+mod connection;
+mod levels;
+mod link;
+mod message;
+mod round;
+mod witness;

@@ -1,0 +1,237 @@
+//! Connections between the processes of a distributed exploration.
+//!
+//! If a process dies, its sockets are closed. The processes connected to it notice, and end with an error instead of
+//! waiting forever.
+
+use std::io::{self, Read, Write};
+use std::net::{Shutdown, TcpListener, TcpStream};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::thread::Thread;
+use std::time::{Duration, Instant};
+
+use socket2::{SockRef, TcpKeepalive};
+use timely::communication::allocator::zero_copy::stream::Stream;
+
+use crate::api::error::Error;
+use crate::api::settings::Cluster;
+
+/// First bytes sent on a connection. Connections that start with anything else are rejected.
+const GREETING: [u8; 8] = *b"raftlab3";
+/// Interval between attempts to reach a process that has not started yet.
+const RETRY_INTERVAL: Duration = Duration::from_millis(50);
+/// TCP keepalive settings. A host that disappears silently is noticed after `KEEPALIVE_IDLE` plus `KEEPALIVE_PROBES`
+/// times `KEEPALIVE_INTERVAL`.
+const KEEPALIVE_IDLE: Duration = Duration::from_secs(10);
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(5);
+const KEEPALIVE_PROBES: u32 = 4;
+/// Length of the message with which timely ends a stream. It consists of zeros.
+const END_MARKER_BYTES: usize = 48;
+
+/// State of all connections of a process.
+pub(crate) struct Health {
+    /// Index of the first process whose connection was lost, plus 1. 0 if there is none.
+    lost: AtomicUsize,
+    /// Bytes written to all connections.
+    pub written: AtomicU64,
+    /// Thread to wake when a process is lost.
+    waiter: Thread,
+    /// Set when threads of lost connections may end.
+    released: AtomicBool,
+}
+
+impl Health {
+    /// Returns the index of the first process whose connection was lost, if any.
+    pub fn lost(&self) -> Option<usize> {
+        self.lost.load(Ordering::Acquire).checked_sub(1)
+    }
+
+    /// Lets the threads of lost connections end.
+    pub fn release(&self) {
+        self.released.store(true, Ordering::Release);
+    }
+
+    /// Ends a timely thread that lost its connection to `process`.
+    ///
+    /// Left alone, timely would panic, poison data that its worker reads, and print to the terminal. So this thread
+    /// waits until the loss was reported, and then ends silently.
+    fn end(&self, process: usize) -> ! {
+        self.lose(process);
+        while !self.released.load(Ordering::Acquire) {
+            std::thread::park_timeout(RETRY_INTERVAL);
+        }
+        std::panic::resume_unwind(Box::new("lost a process"))
+    }
+
+    fn lose(&self, process: usize) {
+        let _ = self.lost.compare_exchange(0, process + 1, Ordering::AcqRel, Ordering::Relaxed);
+        self.waiter.unpark();
+    }
+}
+
+/// Connection to another process.
+pub(crate) struct Connection {
+    stream: TcpStream,
+    /// Index of the other process.
+    process: usize,
+    health: Arc<Health>,
+    /// Number of zeros at the end of what was read, up to [`END_MARKER_BYTES`]. It tells an orderly end of the stream
+    /// from a lost connection.
+    zeros: usize,
+}
+
+impl Read for Connection {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        match self.stream.read(buffer) {
+            Ok(0) if self.zeros >= END_MARKER_BYTES => Ok(0),
+            Ok(read) if read > 0 => {
+                let zeros = buffer[..read].iter().rev().take_while(|&&byte| byte == 0).count();
+                self.zeros = if zeros == read { (self.zeros + zeros).min(END_MARKER_BYTES) } else { zeros };
+                Ok(read)
+            }
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => Err(error),
+            _ => self.health.end(self.process),
+        }
+    }
+}
+
+impl Write for Connection {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        match self.stream.write(bytes) {
+            Ok(written) => {
+                self.health.written.fetch_add(written as u64, Ordering::Relaxed);
+                Ok(written)
+            }
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => Err(error),
+            // Pretends that the write succeeded, so that the timely thread ends normally. The loss is reported.
+            Err(_) => {
+                self.health.lose(self.process);
+                Ok(bytes.len())
+            }
+        }
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.stream.flush()
+    }
+}
+
+impl Stream for Connection {
+    fn try_clone(&self) -> io::Result<Connection> {
+        let health = Arc::clone(&self.health);
+        Ok(Connection { stream: self.stream.try_clone()?, process: self.process, health, zeros: 0 })
+    }
+
+    fn set_nonblocking(&self, nonblocking: bool) -> io::Result<()> {
+        self.stream.set_nonblocking(nonblocking)
+    }
+
+    fn shutdown(&self, how: Shutdown) -> io::Result<()> {
+        // Fails only if the stream is already shut down.
+        let _ = self.stream.shutdown(how);
+        Ok(())
+    }
+}
+
+/// Connects to all other processes. Returns a connection for each process (`None` for this one), and their common
+/// state.
+pub(crate) fn connect(cluster: &Cluster) -> Result<(Vec<Option<Connection>>, Arc<Health>), Error> {
+    let (me, count) = (cluster.process, cluster.hosts.len());
+    if me >= count {
+        return Err(Error::Cluster(format!(
+            "there is no process {me}: {count} hosts are listed, and the first is process 0"
+        )));
+    }
+    let (lost, written, released) = Default::default();
+    let health = Arc::new(Health { lost, written, waiter: std::thread::current(), released });
+    let deadline = Instant::now() + cluster.connect_timeout;
+    let to_error = |doing: &str| {
+        let (doing, host) = (doing.to_owned(), cluster.hosts[me].clone());
+        move |error: io::Error| Error::Cluster(format!("process {me} at {host}, {doing}: {error}"))
+    };
+    let listener = TcpListener::bind(&cluster.hosts[me]).map_err(to_error("listening"))?;
+    let mut streams: Vec<Option<TcpStream>> = (0..count).map(|_| None).collect();
+    for (process, host) in cluster.hosts.iter().enumerate().take(me) {
+        let stream = connect_to(host, me, count, deadline);
+        streams[process] =
+            Some(stream.map_err(to_error(&format!("connecting to process {process} at {host}")))?);
+    }
+    accept_others(&listener, &mut streams[me + 1..], me + 1, deadline)
+        .map_err(to_error("waiting for the other processes"))?;
+    let mut connections = Vec::new();
+    for (process, stream) in streams.into_iter().enumerate() {
+        let connection = |stream| Connection { stream, process, health: Arc::clone(&health), zeros: 0 };
+        if let Some(stream) = &stream {
+            prepare(stream).map_err(to_error("preparing a connection"))?;
+        }
+        connections.push(stream.map(connection));
+    }
+    Ok((connections, health))
+}
+
+fn prepare(stream: &TcpStream) -> io::Result<()> {
+    stream.set_nodelay(true)?;
+    stream.set_nonblocking(false)?;
+    stream.set_read_timeout(None)?;
+    let alive = TcpKeepalive::new()
+        .with_time(KEEPALIVE_IDLE)
+        .with_interval(KEEPALIVE_INTERVAL)
+        .with_retries(KEEPALIVE_PROBES);
+    SockRef::from(stream).set_tcp_keepalive(&alive)
+}
+
+/// Connects to a process with a lower index, and sends it the index of this process. Retries until `deadline`.
+fn connect_to(host: &str, me: usize, count: usize, deadline: Instant) -> io::Result<TcpStream> {
+    loop {
+        match TcpStream::connect(host) {
+            Ok(mut stream) => {
+                stream.write_all(
+                    &[GREETING, (count as u64).to_le_bytes(), (me as u64).to_le_bytes()].concat(),
+                )?;
+                return Ok(stream);
+            }
+            Err(error) if Instant::now() >= deadline => return Err(error),
+            Err(_) => std::thread::sleep(RETRY_INTERVAL),
+        }
+    }
+}
+
+/// Accepts connections from all processes with a higher index, starting with `first`.
+fn accept_others(
+    listener: &TcpListener,
+    streams: &mut [Option<TcpStream>],
+    first: usize,
+    deadline: Instant,
+) -> io::Result<()> {
+    listener.set_nonblocking(true)?;
+    while streams.iter().any(Option::is_none) {
+        match listener.accept() {
+            Ok((mut stream, _)) => {
+                // Connections without a valid greeting are dropped.
+                if let Ok(process) = read_greeting(&mut stream, first + streams.len(), deadline)
+                    && let Some(place) = process.checked_sub(first).and_then(|at| streams.get_mut(at))
+                    && place.is_none()
+                {
+                    *place = Some(stream);
+                }
+            }
+            Err(error) if error.kind() != io::ErrorKind::WouldBlock => return Err(error),
+            Err(_) if Instant::now() >= deadline => return Err(io::ErrorKind::TimedOut.into()),
+            Err(_) => std::thread::sleep(RETRY_INTERVAL / 10),
+        }
+    }
+    Ok(())
+}
+
+/// Reads the first bytes of a new connection. Returns the index of the process that sent them, or an error if it does
+/// not belong to this exploration.
+fn read_greeting(stream: &mut TcpStream, count: usize, deadline: Instant) -> io::Result<usize> {
+    stream.set_nonblocking(false)?;
+    let connect_timeout = deadline.saturating_duration_since(Instant::now()).max(RETRY_INTERVAL);
+    stream.set_read_timeout(Some(connect_timeout.min(Duration::from_secs(2))))?;
+    let mut greeting = [[0; 8]; 3];
+    greeting.iter_mut().try_for_each(|word| stream.read_exact(word))?;
+    let is_ours = greeting[0] == GREETING && u64::from_le_bytes(greeting[1]) == count as u64;
+    let process = usize::try_from(u64::from_le_bytes(greeting[2])).map_err(io::Error::other)?;
+    is_ours.then_some(process).ok_or_else(|| io::Error::other("not a process of this exploration"))
+}

@@ -1,0 +1,320 @@
+//! Messages between the processes, as a timely dataflow with one worker in each process.
+//!
+//! ```text
+//! input ──(to the owner)──▶ owner ──(back to the asker)──▶ asker ──▶ probe
+//! ```
+//!
+//! The timestamp is the number of the round. An owner holds the capability of a query until it has answered. So when
+//! the probe has passed a round, no process will send queries in it any more, and all answers have arrived. Answers
+//! are computed outside the dataflow, between two of its steps, because that is where the table is.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, VecDeque};
+use std::net::Shutdown;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use timely::communication::Allocator;
+use timely::communication::Hooks;
+use timely::communication::allocator::ProcessBuilder;
+use timely::communication::allocator::zero_copy::initialize::{
+    CommsGuard, initialize_networking_from_sockets,
+};
+use timely::communication::allocator::zero_copy::stream::Stream as _;
+use timely::container::CapacityContainerBuilder;
+use timely::dataflow::channels::pact::{Exchange, Pipeline};
+use timely::dataflow::operators::{Capability, Input, Operator, Probe};
+use timely::dataflow::{InputHandle, ProbeHandle, Scope};
+use timely::scheduling::Activator;
+use timely::worker::Worker;
+
+use super::connection::{Connection, Health, connect};
+use super::message::{Packet, Payload, Status};
+use crate::api::error::Error;
+use crate::api::settings::Cluster;
+use crate::panics::catch;
+
+/// Container for packets that are sent together.
+type Packets = CapacityContainerBuilder<Vec<Packet>>;
+
+/// A query from another process that this one has not answered yet.
+pub(crate) struct Query {
+    pub from: u32,
+    pub number: u64,
+    pub fingerprints: Vec<u64>,
+    /// Keeps the round open until the query is answered.
+    capability: Capability<u64>,
+}
+
+/// Messages that arrived, and answers to send with the next step.
+#[derive(Default)]
+struct Mailbox {
+    queries: VecDeque<Query>,
+    replies: Vec<(Capability<u64>, Packet)>,
+    answers: Vec<(u64, Vec<u64>)>,
+    statuses: BTreeMap<(u64, u32), Status>,
+    /// A process has asked to end all rounds below this number early.
+    ended_below: u64,
+    activator: Option<Activator>,
+}
+
+/// Access to the dataflow, through which this process exchanges messages with the others.
+pub(crate) struct Link {
+    pub process: u32,
+    pub processes: u32,
+    /// Timely worker that runs the dataflow. `None` after the link was closed.
+    worker: Option<Worker>,
+    input: InputHandle<u64, Packets>,
+    probe: ProbeHandle<u64>,
+    mailbox: Rc<RefCell<Mailbox>>,
+    health: Arc<Health>,
+    /// All connections, to shut them down after an error.
+    connections: Vec<Connection>,
+    guard: Option<CommsGuard>,
+    /// Number of the next status exchange.
+    agreement: u64,
+}
+
+impl Link {
+    /// Connects to all other processes.
+    pub fn connect(cluster: &Cluster) -> Result<Link, Error> {
+        let to_error = |error: std::io::Error| Error::Cluster(error.to_string());
+        let (sockets, health) = connect(cluster)?;
+        let copies = sockets.iter().flatten().map(Connection::try_clone);
+        let connections = copies.collect::<Result<_, _>>().map_err(to_error)?;
+        let hooks = Hooks::default();
+        let inner = ProcessBuilder::new_typed_vector(1, hooks.refill.clone(), None);
+        let (mut builders, guard) =
+            initialize_networking_from_sockets(inner, sockets, cluster.process, 1, hooks)
+                .map_err(to_error)?;
+        let builder = builders.pop().ok_or(Error::Cluster("timely has no worker".into()))?;
+        let allocator = Allocator::Tcp(builder.build());
+        // Sleep when idle instead of spinning: the threads that expand states need the CPU.
+        let config = timely::WorkerConfig::default().idle_spin(Duration::ZERO);
+        // Pass a clock: without one, timely never puts its thread to sleep.
+        let mut worker = Worker::new(config, allocator, Some(Instant::now()));
+        let mailbox = Rc::new(RefCell::new(Mailbox::default()));
+        let mut input = InputHandle::new();
+        let mut probe = ProbeHandle::new();
+        worker.dataflow(|scope| dataflow(scope, &mut input, &mut probe, &mailbox));
+        let number =
+            |place: usize| u32::try_from(place).map_err(|_| Error::Cluster("too many processes".into()));
+        Ok(Link {
+            process: number(cluster.process)?,
+            processes: number(cluster.hosts.len())?,
+            worker: Some(worker),
+            input,
+            probe,
+            mailbox,
+            health,
+            connections,
+            guard: Some(guard),
+            agreement: 0,
+        })
+    }
+
+    /// Returns the number of bytes written to other processes.
+    pub fn written(&self) -> u64 {
+        self.health.written.load(Ordering::Relaxed)
+    }
+
+    fn others(&self) -> impl Iterator<Item = u32> + use<> {
+        let me = self.process;
+        (0..self.processes).filter(move |&process| process != me)
+    }
+
+    fn send(&mut self, to: u32, payload: Payload) {
+        self.input.send(Packet { from: self.process, to, payload });
+    }
+
+    /// Asks the owner of these fingerprints which of them are new.
+    pub fn query(&mut self, owner: u32, number: u64, fingerprints: Vec<u64>) {
+        self.send(owner, Payload::Query(number, fingerprints));
+    }
+
+    /// Tells all processes to end the current round early.
+    pub fn request_round_end(&mut self) {
+        let round = self.round();
+        let below = round + 1;
+        self.others().for_each(|to| self.send(to, Payload::EndRound(round)));
+        let mut mailbox = self.mailbox.borrow_mut();
+        mailbox.ended_below = mailbox.ended_below.max(below);
+    }
+
+    /// Returns whether the current round must end early.
+    pub fn is_round_end_requested(&self) -> bool {
+        self.mailbox.borrow().ended_below > self.round()
+    }
+
+    /// Returns the number of the current round.
+    pub fn round(&self) -> u64 {
+        *self.input.time()
+    }
+
+    /// Declares that this process sends no more queries in this round.
+    pub fn close_round(&mut self) {
+        self.input.advance_to(self.round() + 1);
+    }
+
+    /// Returns whether all processes have closed the previous rounds, and all answers to their queries have arrived.
+    pub fn is_settled(&self) -> bool {
+        !self.probe.less_than(self.input.time())
+    }
+
+    /// Removes and returns a query from another process that is not answered yet.
+    pub fn take_query(&mut self) -> Option<Query> {
+        self.mailbox.borrow_mut().queries.pop_front()
+    }
+
+    /// Answers a query from another process. `bits` has one bit for each fingerprint, set if it is new.
+    pub fn answer(&mut self, query: Query, bits: Vec<u64>) {
+        let packet =
+            Packet { from: self.process, to: query.from, payload: Payload::Answer(query.number, bits) };
+        let mut mailbox = self.mailbox.borrow_mut();
+        mailbox.replies.push((query.capability, packet));
+        if let Some(activator) = &mailbox.activator {
+            activator.activate();
+        }
+    }
+
+    /// Removes and returns the answers that arrived. Each consists of the number of the query, and one bit for each
+    /// fingerprint, set if it is new.
+    pub fn take_answers(&mut self) -> Vec<(u64, Vec<u64>)> {
+        std::mem::take(&mut self.mailbox.borrow_mut().answers)
+    }
+
+    /// Advances the dataflow. If there is nothing to do, waits for messages, but at most for `wait`.
+    pub fn step(&mut self, wait: Duration) -> Result<(), Error> {
+        self.input.flush();
+        if let Some(process) = self.health.lost() {
+            return Err(lost(process));
+        }
+        // If a connection breaks after the check above, timely panics.
+        let worker = &mut self.worker;
+        let stepped = catch(|| worker.as_mut().is_some_and(|worker| worker.step_or_park(Some(wait))));
+        match self.health.lost() {
+            Some(process) => Err(lost(process)),
+            None => stepped.map(drop).map_err(Error::Cluster),
+        }
+    }
+
+    /// Sends `status` to all other processes, and waits for theirs. Returns the statuses of all processes, including
+    /// this one, ordered by process.
+    pub fn agree(&mut self, status: Status) -> Result<Vec<Status>, Error> {
+        let number = self.agreement;
+        self.agreement += 1;
+        let status = Status { number, from: self.process, ..status };
+        for to in self.others() {
+            self.send(to, Payload::Status(Box::new(status.clone())));
+        }
+        self.mailbox.borrow_mut().statuses.insert((number, self.process), status);
+        loop {
+            self.step(Duration::ZERO)?;
+            let keys = (0..self.processes).map(|from| (number, from));
+            if keys.clone().all(|key| self.mailbox.borrow().statuses.contains_key(&key)) {
+                return Ok(keys.filter_map(|key| self.mailbox.borrow_mut().statuses.remove(&key)).collect());
+            }
+            self.step(Duration::from_millis(5))?;
+        }
+    }
+
+    /// Ends the dataflow together with all other processes.
+    pub fn close(mut self) {
+        let (Some(mut worker), Some(guard)) = (self.worker.take(), self.guard.take()) else { return };
+        self.input = InputHandle::new();
+        let health = Arc::clone(&self.health);
+        let ended = catch(|| {
+            while health.lost().is_none() && worker.has_dataflows() {
+                worker.step_or_park(Some(Duration::from_millis(5)));
+            }
+            drop(worker);
+        });
+        health.release();
+        // Nothing after the last status exchange matters. But waiting for a broken thread could take forever.
+        if ended.is_err() || health.lost().is_some() {
+            std::mem::forget(guard);
+        } else {
+            let _ = catch(|| drop(guard));
+        }
+    }
+}
+
+impl Drop for Link {
+    /// Shuts down all connections if the link was not closed properly, so that no other process waits for this one.
+    fn drop(&mut self) {
+        let Some(guard) = self.guard.take() else { return };
+        for connection in &self.connections {
+            // Fails only if the connection is already shut down.
+            let _ = connection.shutdown(Shutdown::Both);
+        }
+        let worker = self.worker.take();
+        let _ = catch(|| drop(worker));
+        // The remaining threads end on their own, some of them with an irrelevant panic.
+        self.health.release();
+        std::mem::forget(guard);
+    }
+}
+
+fn lost(process: usize) -> Error {
+    Error::Cluster(format!("the connection to process {process} was lost"))
+}
+
+fn dataflow(
+    scope: Scope<u64>,
+    input: &mut InputHandle<u64, Packets>,
+    probe: &mut ProbeHandle<u64>,
+    mailbox: &Rc<RefCell<Mailbox>>,
+) {
+    let (of_owner, of_asker) = (Rc::clone(mailbox), Rc::clone(mailbox));
+    // An input holds messages for other processes back until its time advances. An operator sends them immediately.
+    let sent = scope.input_from(input).unary::<Packets, _, _, _>(Pipeline, "sender", |_, _| {
+        move |input, output| {
+            input.for_each(|capability, packets| output.session(&capability).give_container(packets));
+        }
+    });
+    let to = |packet: &Packet| u64::from(packet.to);
+    let answered = sent.unary::<Packets, _, _, _>(Exchange::new(to), "owner", |_, info| {
+        of_owner.borrow_mut().activator = Some(scope.activator_for(info.address));
+        move |input, output| {
+            let port = output.output_index();
+            let mut mailbox = of_owner.borrow_mut();
+            input.for_each(|capability, packets| {
+                for Packet { from, payload, .. } in packets.drain(..) {
+                    let Payload::Query(number, fingerprints) = payload else {
+                        mailbox.arrived(payload);
+                        continue;
+                    };
+                    let query = |capability| Query { from, number, fingerprints, capability };
+                    mailbox.queries.extend(capability.retain_least(port).map(query));
+                }
+            });
+            for (capability, packet) in std::mem::take(&mut mailbox.replies) {
+                output.session(&capability).give(packet);
+            }
+        }
+    });
+    let taken = answered.unary::<Packets, _, _, _>(Exchange::new(to), "asker", |_, _| {
+        move |input, _| {
+            input.for_each(|_, packets| {
+                let mut mailbox = of_asker.borrow_mut();
+                packets.drain(..).for_each(|packet| mailbox.arrived(packet.payload));
+            });
+        }
+    });
+    taken.probe_with(probe);
+}
+
+impl Mailbox {
+    fn arrived(&mut self, payload: Payload) {
+        match payload {
+            Payload::Answer(number, bits) => self.answers.push((number, bits)),
+            Payload::EndRound(round) => self.ended_below = self.ended_below.max(round + 1),
+            Payload::Status(status) => {
+                self.statuses.insert((status.number, status.from), *status);
+            }
+            Payload::Query(..) => {}
+        }
+    }
+}

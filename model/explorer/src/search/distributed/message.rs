@@ -1,0 +1,77 @@
+//! Messages between the processes.
+
+use serde::{Deserialize, Serialize};
+
+use crate::api::report::Limit;
+use crate::search::candidate::StepId;
+use crate::search::tally::Tally;
+
+/// A message from one process to another.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Packet {
+    pub from: u32,
+    pub to: u32,
+    pub payload: Payload,
+}
+
+/// Content of a [`Packet`].
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum Payload {
+    /// Asks the owner of these fingerprints which of them are new. The number identifies the query.
+    Query(u64, Vec<u64>),
+    /// Answers the query with this number: one bit for each fingerprint, set if it is new.
+    Answer(u64, Vec<u64>),
+    /// Tells the receiver to end the round with this number early.
+    EndRound(u64),
+    /// Status of the sender, for the exchange after each round.
+    Status(Box<Status>),
+}
+
+/// Status of a process, exchanged after each round. Counts cover only its own work, from the start.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Status {
+    /// Number of the status exchange to which this status belongs.
+    pub number: u64,
+    /// Index of the sender.
+    pub from: u32,
+    /// Hash of the model and options, which must be equal in all processes.
+    pub identity: u128,
+    pub states: u64,
+    pub generated: u64,
+    pub tally: Tally,
+    /// Depth of the first state that each kind of action led to.
+    pub first_depths: Vec<Option<u32>>,
+    /// Number of states of the current level that are not yet expanded.
+    pub left: u64,
+    /// Number of new states that were found in the current level.
+    pub frontier: u64,
+    /// Bit set of the properties that were already violated or reached in an earlier level.
+    pub reported: u64,
+    /// Bit set of the properties that were violated or reached in the current level.
+    pub found: u64,
+    /// Limit that this process reached, if any.
+    pub limit: Option<Limit>,
+    /// Error that prevents this process from continuing.
+    pub error: Option<String>,
+    /// True if all processes must write a checkpoint now. Only the first process decides this.
+    pub saves: bool,
+    /// Numbers of the rounds for which this process has a complete checkpoint. Only sent before a search is resumed.
+    pub saved: Vec<u64>,
+    /// Number of fingerprints that were sent to their owners since the last exchange.
+    pub queries: u64,
+    pub bytes: u64,
+    pub witnesses: Vec<Witness>,
+}
+
+/// Path to a discovery, as fingerprints of states. State numbers differ between processes, fingerprints do not.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Witness {
+    /// Index of the property. That of a panic is after the last property.
+    pub property: usize,
+    /// Fingerprints of all states on the path, except the initial one.
+    pub fingerprints: Vec<u64>,
+    /// Step in which an actor's code panics at the end of the path. `None` if the path ends with a normal step.
+    pub panics: Option<StepId>,
+    /// Message of the panic. `None` for the discovery of a property.
+    pub message: Option<String>,
+}

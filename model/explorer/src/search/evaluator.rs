@@ -1,0 +1,114 @@
+//! Evaluates properties on new states, and caches the results by what a property reads.
+
+use crate::compile::machine::{Machine, WholeStates};
+use crate::panics;
+
+/// Number of slots in each of a thread's two caches.
+const SLOTS: usize = 1 << 14;
+
+/// Evaluator of properties for one thread, with its cached results.
+pub(crate) struct Evaluator<'m> {
+    machine: Machine<'m>,
+    pairs: Vec<((u32, u32), u32)>,
+    /// Keys of the cache `tuples`. Each key consists of the ids of all actors' states.
+    keys: Vec<u32>,
+    tuples: Vec<u32>,
+    locals: Vec<u32>,
+    whole_states: Box<dyn WholeStates + 'm>,
+    /// Message of the first panic in a property or in the model's boundary, until the worker takes it.
+    pub panic: Option<String>,
+}
+
+impl<'m> Evaluator<'m> {
+    pub fn new(machine: Machine<'m>) -> Evaluator<'m> {
+        let actors = machine.actors;
+        Evaluator {
+            machine,
+            pairs: vec![((u32::MAX, u32::MAX), 0); SLOTS],
+            keys: vec![u32::MAX; SLOTS * actors],
+            tuples: vec![0; SLOTS],
+            locals: vec![0; actors],
+            whole_states: machine.code.whole_states(),
+            panic: None,
+        }
+    }
+
+    /// Evaluates the properties that read pairs of actors or all actors. Returns the violated or reached ones as bits.
+    ///
+    /// `changed` is the only actor that differs from a state that was already evaluated. Then only the pairs with this
+    /// actor are evaluated. `None` evaluates all pairs.
+    pub fn of_actors(&mut self, cells: &[u32], changed: Option<usize>) -> u32 {
+        let (machine, properties) = (self.machine, &self.machine.tables.properties);
+        if !properties.reads_pairs && !properties.reads_all {
+            return 0;
+        }
+        for (local, &cell) in self.locals.iter_mut().zip(cells) {
+            *local = machine.cells.get(cell).local;
+        }
+        let mut findings = 0;
+        if properties.reads_pairs {
+            for a in 0..cells.len() {
+                for b in a + 1..cells.len() {
+                    if changed.is_none_or(|changed| changed == a || changed == b) {
+                        findings |= self.pair(a, b);
+                    }
+                }
+            }
+        }
+        if properties.reads_all {
+            findings |= self.tuple();
+        }
+        findings
+    }
+
+    /// Evaluates the properties that read whole states. Returns the violated or reached ones as a bit set.
+    pub fn of_state(&mut self, state: &[u32]) -> u32 {
+        if !self.machine.properties.reads_states {
+            return 0;
+        }
+        catch(&mut self.panic, "a property", || self.whole_states.findings(state))
+    }
+
+    /// Returns whether the state is within the model's boundary.
+    pub fn is_within(&mut self, state: &[u32]) -> bool {
+        let within = || u32::from(self.whole_states.is_within(state));
+        catch(&mut self.panic, "the boundary", within) == 1
+    }
+
+    fn pair(&mut self, a: usize, b: usize) -> u32 {
+        let key = (self.locals[a], self.locals[b]);
+        let at = slot(u64::from(key.0) << 32 | u64::from(key.1));
+        if self.pairs[at].0 != key {
+            let evaluate = || self.machine.code.findings_of_pair(key.0, key.1);
+            let findings = catch(&mut self.panic, "a property", evaluate);
+            self.pairs[at] = (key, findings);
+        }
+        self.pairs[at].1
+    }
+
+    fn tuple(&mut self) -> u32 {
+        let actors = self.locals.len();
+        let hash =
+            self.locals.iter().fold(0, |hash, &local| crate::store::hash::mix(hash ^ u64::from(local)));
+        let at = slot(hash);
+        let keys = at * actors..(at + 1) * actors;
+        if self.keys[keys.clone()] != self.locals {
+            let evaluate = || self.machine.code.findings_of_all(&self.locals);
+            self.tuples[at] = catch(&mut self.panic, "a property", evaluate);
+            self.keys[keys].copy_from_slice(&self.locals);
+        }
+        self.tuples[at]
+    }
+}
+
+/// Returns the result of `evaluate`, or 0 if it panics. The first panic message is kept.
+fn catch(first: &mut Option<String>, what: &str, evaluate: impl FnOnce() -> u32) -> u32 {
+    panics::catch(evaluate).unwrap_or_else(|panic| {
+        first.get_or_insert_with(|| format!("{what} panicked: {panic}"));
+        0
+    })
+}
+
+fn slot(key: u64) -> usize {
+    (crate::store::hash::mix(key) >> 40) as usize % SLOTS
+}

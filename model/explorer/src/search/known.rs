@@ -1,0 +1,89 @@
+//! Decides whether a state is new.
+//!
+//! In exact mode, a word in the table holds the number of a state and half of its fingerprint. If that half matches,
+//! the states themselves are compared, or with symmetry their check fingerprints. In fingerprint mode, a word is the
+//! fingerprint.
+
+use std::ops::Range;
+
+use crate::compile::machine::Machine;
+use crate::search::fingerprint::{OrbitFingerprints, table_key};
+use crate::store::records::{Records, State};
+use crate::store::visited::Visited;
+
+/// The table of known states, with what is needed to compare them.
+#[derive(Clone, Copy)]
+pub(crate) struct Known<'a, const W: usize> {
+    pub visited: &'a Visited,
+    pub records: &'a Records<W>,
+    /// True if states are compared, and not only their fingerprints.
+    pub exact: bool,
+    pub symmetric: bool,
+}
+
+/// Returns the low half of the fingerprint, in the high half of a word. Exact mode stores it, to rule out most of the
+/// other states in a bucket without reading them.
+#[inline]
+fn tag(fingerprint: u64) -> u64 {
+    fingerprint << 32
+}
+
+impl<const W: usize> Known<'_, W> {
+    /// Inserts a state under the number `at`, unless it is known. Returns whether it was new.
+    #[inline]
+    pub fn claim(&self, fingerprint: u64, check: u64, state: &State<W>, at: u32) -> bool {
+        // Most candidates are known, so the state is written only when a free slot was found. It is written before
+        // its word becomes visible.
+        let write = || self.records.write(at, state, check);
+        let known = if self.exact {
+            // `at` is never NONE, so the word is never 0.
+            let word = tag(fingerprint) | u64::from(at + 1);
+            self.visited.insert(table_key(fingerprint), word, write, |stored| {
+                self.is_same(stored, fingerprint, check, state)
+            })
+        } else {
+            let word = fingerprint.max(1);
+            self.visited.insert(table_key(fingerprint), word, write, |stored| stored == word)
+        };
+        known.is_none()
+    }
+
+    /// Returns whether the state is known.
+    pub fn holds(&self, fingerprint: u64, check: u64, state: &State<W>) -> bool {
+        if self.exact {
+            self.visited
+                .find(table_key(fingerprint), |stored| self.is_same(stored, fingerprint, check, state))
+        } else {
+            self.visited.find(table_key(fingerprint), |stored| stored == fingerprint.max(1))
+        }
+    }
+
+    #[inline]
+    #[expect(clippy::cast_possible_truncation, reason = "the low half is the number")]
+    fn is_same(&self, stored: u64, fingerprint: u64, check: u64, state: &State<W>) -> bool {
+        let other = stored as u32 - 1;
+        (stored ^ tag(fingerprint)) >> 32 == 0
+            && if self.symmetric {
+                self.records.check(other) == check
+            } else {
+                self.records.equals(other, state)
+            }
+    }
+
+    /// Inserts the stored states with these numbers into the table, without looking for duplicates. Rebuilds the table
+    /// in exact mode.
+    pub fn refill(&self, machine: Machine, range: Range<u32>) {
+        let mut orbit = OrbitFingerprints::new(machine);
+        let mut words = Vec::with_capacity(range.len());
+        for at in range {
+            let fingerprint = orbit.fingerprint(machine, &self.records.read(at));
+            words.push((table_key(fingerprint), tag(fingerprint) | u64::from(at + 1)));
+        }
+        let touched =
+            words.iter().fold(0, |touched, &(fingerprint, _)| touched ^ self.visited.touch(fingerprint));
+        std::hint::black_box(touched);
+        for (fingerprint, word) in words {
+            self.visited.put(fingerprint, word);
+        }
+    }
+}

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# What spin.sh and tlc.sh have in common: their arguments' errors, and the shape of their table. Sourced, after `usage`.
+# What the scripts here have in common: reading arguments, and the table of spin.sh and tlc.sh. Sourced, after `usage`.
 
 # wrong WHY: ends with exit 2.
 wrong() {
@@ -15,22 +15,71 @@ number() {
     printf '%d' "$((10#$2))"
 }
 
+# read_arguments "$@": reads the arguments that spin.sh and tlc.sh share into `terms`, `timeouts`, `proposals`, `memory`
+# and `own_term_check`. Each other argument and its value go to the script's function `read_option`.
+read_arguments() {
+    terms='' timeouts='' proposals='' memory=4096 own_term_check=TRUE
+    while (($#)); do
+        case $1 in
+            --help | -h) usage; exit 0 ;;
+            --without-own-term-check) own_term_check=FALSE; shift; continue ;;
+            --terms) terms=$(number "$1" "${2-}" 1 99) ;;
+            --timeouts) timeouts=$(number "$1" "${2-}" 1 999) ;;
+            --proposals) proposals=$(number "$1" "${2-}" 0 999) ;;
+            --memory) memory=$(number "$1" "${2-}" 256 999999) ;;
+            *) read_option "$1" "${2-}" ;;
+        esac
+        shift 2
+    done
+    [[ -n $terms || -z $timeouts$proposals ]] || wrong '--timeouts and --proposals need --terms'
+}
+
+# skip WHY: ends with exit 0, because a tool is missing.
+skip() {
+    printf '%s\nskipped\n' "$1"
+    exit 0
+}
+
+# fail FILE WHY: shows a tool's output, and ends with exit 1.
+fail() {
+    cat "$1" >&2
+    echo "$(basename "$0"): $2" >&2
+    exit 1
+}
+
+# timed COMMAND...: runs a search. Its output goes to the file `report`, and its times to the file `took`.
+timed() {
+    local TIMEFORMAT='%R %U %S'
+    { time "$@" >report 2>&1 || true; } 2>took
+}
+
 # row CELL...: one line of the table.
 row() {
     printf '%-10s %-8s %12s %13s %6s %9s %9s %10s %8s %-10s %s\n' "$@"
 }
 
-# head_row: its first line.
-head_row() {
+# result_row BOUNDS SEARCH STATES TRANSITIONS DEPTH BYTES EXHAUSTED FOUND: the line of the last `timed` search.
+result_row() {
+    local times
+    read -ra times < <(awk -v states="$3" '{ printf "%s %.2f %.0f\n", $1, $2 + $3, states / ($2 + $3 + 0.001) }' took)
+    row "${@:1:5}" "${times[@]}" "${@:6}"
+    [[ -z $8 || $own_term_check == FALSE ]] || violated=yes
+}
+
+# table 'TERMS TIMEOUTS PROPOSALS'...: calls the script's function `run` in a temporary directory, with the size that
+# the arguments ask for, or else with each of these.
+table() {
+    work=$(mktemp -d) violated=no
+    trap 'rm -rf "$work"' EXIT
+    cd "$work" || exit
     row bounds search states transitions depth seconds 'cpu s' 'states/s' 'B/state' exhausted found
-}
-
-# rate STATES USER SYSTEM: states a second of processor time.
-rate() {
-    awk -v n="$1" -v a="$2" -v b="$3" 'BEGIN { printf "%.0f", n / (a + b + 0.001) }'
-}
-
-# sum USER SYSTEM: seconds of processor time.
-sum() {
-    awk -v a="$1" -v b="$2" 'BEGIN { printf "%.2f", a + b }'
+    if [[ -n $terms ]]; then
+        run "$terms" "$timeouts" "${proposals:-0}"
+    elif [[ $own_term_check == FALSE ]]; then
+        run 4 4 0
+    else
+        # shellcheck disable=SC2086 # A size is three arguments.
+        for size; do run $size; done
+    fi
+    [[ $violated == no ]] || exit 12
 }

@@ -28,13 +28,10 @@ while (($#)); do
         *) wrong "there is no \`$1\`" ;;
     esac
 done
-if ! command -v etcd >/dev/null; then
-    echo 'skipped: etcd is not installed (Debian: apt-get install etcd-server)'
-    exit 0
-fi
+command -v etcd >/dev/null || skip 'etcd is needed: apt-get install etcd-server'
 cargo build --release --quiet -p raftlab-server
 cargo build --release --quiet --manifest-path checks/bench/versus/Cargo.toml --target-dir target/versus
-node=target/release/raftlab-server versus=target/versus/release/versus
+server=target/release/raftlab-server versus=target/versus/release/versus
 mkdir -p "$disk" "$(dirname "$out")"
 : >"$out"
 pids=()
@@ -54,7 +51,7 @@ start() {
     local i
     for i in 1 2 3; do
         if [[ $1 == raftlab ]]; then
-            "$node" --name "n$i" --data-dir "$2/n$i" --listen-peer "127.0.0.1:2740$i" --listen-http "127.0.0.1:2750$i" \
+            "$server" --name "n$i" --data-dir "$2/n$i" --listen-peer "127.0.0.1:2740$i" --listen-http "127.0.0.1:2750$i" \
                 --initial-cluster n1=127.0.0.1:27401,n2=127.0.0.1:27402,n3=127.0.0.1:27403 \
                 --snapshot-count 100000 --log-level warn 2>"$2/n$i.log" &
         else
@@ -125,22 +122,17 @@ better() {
 }
 
 measure() {
-    local system=$1 medium=$2 dir=$3 clients
+    local system=$1 medium=$2 dir=$3 load
     start "$system" "$dir/$system"
-    for clients in 1 16 256; do
-        if [[ $system == etcd && $clients == 256 ]]; then
-            better "$(drive "$system" "$medium" "$clients" 0)" "$(drive "$system" "$medium" "$clients" 0 --connections 16)" >>"$out"
+    # Clients, and the percentage of reads.
+    for load in 1:0 16:0 256:0 16:100 256:100; do
+        local row=("$system" "$medium" "${load%:*}" "${load#*:}")
+        if [[ $system == etcd && $load == 256:* ]]; then
+            better "$(drive "${row[@]}")" "$(drive "${row[@]}" --connections 16)"
         else
-            drive "$system" "$medium" "$clients" 0 >>"$out"
+            drive "${row[@]}"
         fi
-    done
-    for clients in 16 256; do
-        if [[ $system == etcd && $clients == 256 ]]; then
-            better "$(drive "$system" "$medium" "$clients" 100)" "$(drive "$system" "$medium" "$clients" 100 --connections 16)" >>"$out"
-        else
-            drive "$system" "$medium" "$clients" 100 >>"$out"
-        fi
-    done
+    done >>"$out"
     finish
     wait 2>/dev/null || true
     rm -rf "${dir:?}/$system"

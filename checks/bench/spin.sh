@@ -26,43 +26,24 @@ here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 # shellcheck source=common.sh
 . "$here/common.sh"
 
-terms='' timeouts='' proposals='' search='' memory=4096 own_term_check=yes
-while (($#)); do
-    case $1 in
-        --help | -h) usage; exit 0 ;;
-        --without-own-term-check) own_term_check=no; shift; continue ;;
-        --terms | --timeouts | --proposals | --search | --memory) (($# > 1)) || wrong "$1 needs a value" ;;
-        *) wrong "\`$1\` is not an argument" ;;
-    esac
-    case $1 in
-        --terms) terms=$(number "$1" "$2" 1 5) ;;
-        --timeouts) timeouts=$(number "$1" "$2" 1 255) ;;
-        --proposals) proposals=$(number "$1" "$2" 0 4) ;;
-        --memory) memory=$(number "$1" "$2" 256 999999) ;;
-        --search)
-            [[ $2 =~ ^(depth|compact|breadth)$ ]] || wrong "--search is depth, compact or breadth, not \`$2\`"
-            search=$2
-            ;;
-    esac
-    shift 2
-done
-[[ -n $terms || -z $timeouts$proposals ]] || wrong '--timeouts and --proposals need --terms'
+read_option() {
+    [[ $1 == --search ]] || wrong "\`$1\` is not an argument"
+    [[ $2 =~ ^(depth|compact|breadth)$ ]] || wrong "--search is depth, compact or breadth, not \`$2\`"
+    search=$2
+}
+
+search=''
+read_arguments "$@"
+((${timeouts:-0} <= 255)) || wrong '--timeouts is 255 at most'
 [[ -z $terms ]] || ((terms + ${proposals:-0} <= 5)) || wrong 'terms and proposals are 5 together at most'
 if [[ -z $search ]]; then
-    if [[ $own_term_check == yes ]]; then search=depth; else search=breadth; fi
+    if [[ $own_term_check == TRUE ]]; then search=depth; else search=breadth; fi
 fi
 
 cc=$(command -v gcc || command -v cc || true)
 if ! command -v spin >/dev/null || [[ -z $cc ]]; then
-    echo 'Spin and a C compiler are needed: apt-get install spin gcc'
-    echo 'skipped'
-    exit 0
+    skip 'Spin and a C compiler are needed: apt-get install spin gcc'
 fi
-
-model=$here/raft.pml
-work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
-cd "$work"
 
 # Spin's table has 2^slots places; a place is 8 bytes.
 slots=24
@@ -79,7 +60,7 @@ reported() {
 run() {
     local bounds="T$1 E${2:--} P$3" define=(-DTERMS="$1" -DPROPOSALS="$3") compile=()
     [[ -z $2 ]] || define+=(-DTIMEOUTS="$2")
-    [[ $own_term_check == yes ]] || define+=(-DNO_OWN_TERM_CHECK)
+    [[ $own_term_check == TRUE ]] || define+=(-DNO_OWN_TERM_CHECK)
     # Partial order reduction finds nothing to reduce where all variables are shared; masking states costs more than it
     # saves, but hash-compaction needs it. The program of one event a transition is long: -O1, or compiling takes longer
     # than running.
@@ -90,40 +71,27 @@ run() {
     esac
     rm -f pan* ./*.trail
     compile+=(-w -DSAFETY -DNOREDUCE -DMEMLIM="$memory")
-    if ! { spin -a "${define[@]}" "$model" && "$cc" "${compile[@]}" -o pan pan.c; } >compiled 2>&1; then
-        cat compiled >&2
-        echo "spin.sh: $bounds does not compile" >&2
-        exit 1
+    if ! { spin -a "${define[@]}" "$here/raft.pml" && "$cc" "${compile[@]}" -o pan pan.c; } >compiled 2>&1; then
+        fail compiled "$bounds does not compile"
     fi
-    local TIMEFORMAT='%R %U %S'
-    { time ./pan -m2000 -w"$slots" >report 2>&1 || true; } 2>took
-    local elapsed user system
-    read -r elapsed user system <took
+    timed ./pan -m2000 -w"$slots"
 
     local states transitions depth errors exhausted='yes' found='' trace=''
     states=$(reported 'states, stored')
     transitions=$(reported 'transitions')
     depth=$(sed -n 's/.*depth reached \([0-9]*\).*/\1/p' report)
     errors=$(sed -n 's/.*errors: \([0-9]*\).*/\1/p' report)
-    if [[ -z $states || -z $errors ]]; then
-        cat report >&2
-        echo "spin.sh: $bounds: Spin reported no result" >&2
-        exit 1
-    fi
+    [[ -n $states && -n $errors ]] || fail report "$bounds: Spin reported no result"
     [[ $search != compact ]] || exhausted='but misses'
     if ((errors > 0)); then
         exhausted='no'
         trace=$(./pan -r raft.pml.trail -S 2>&1 | sed -n -e '/^violates /{p;q}' -e '/^[a-z]* n[0-9]/p' || true)
         found=$(sed -n 's/^violates //p' <<<"$trace")
         found="${found:-an assertion of the encoding}, $(grep -c ' n[0-9]' <<<"$trace" || true) events"
-        [[ $own_term_check == no ]] || violated=yes
     elif grep -q 'Search not completed\|max search depth too small\|out of memory' report; then
         exhausted='no: limit'
     fi
-    row "$bounds" "$search" "$states" "$transitions" "$depth" "$elapsed" \
-        "$(sum "$user" "$system")" \
-        "$(rate "$states" "$user" "$system")" \
-        "$(bytes "$states")" "$exhausted" "$found"
+    result_row "$bounds" "$search" "$states" "$transitions" "$depth" "$(bytes "$states")" "$exhausted" "$found"
     [[ -z $trace ]] || awk '{ printf "  %3s  %s\n", /^violates/ ? "" : NR, $0 }' <<<"$trace"
 }
 
@@ -133,17 +101,5 @@ bytes() {
         END { printf "%.0f", (megabytes * 1048576 - 8 * 2 ^ slots) / states + 8 }' report
 }
 
-violated=no
 echo "$(spin -V | head -1), $("$cc" --version | head -1)"
-head_row
-if [[ -n $terms ]]; then
-    run "$terms" "$timeouts" "${proposals:-0}"
-elif [[ $own_term_check == no ]]; then
-    run 4 4 0
-else
-    run 2 2 0
-    run 2 2 1
-    run 3 3 0
-    run 3 3 1
-fi
-[[ $violated == no ]] || exit 12
+table '2 2 0' '2 2 1' '3 3 0' '3 3 1'

@@ -25,55 +25,30 @@ here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 # shellcheck source=common.sh
 . "$here/common.sh"
 
-jar='' terms='' timeouts='' proposals='' workers=1 memory=4096 own_term_check=TRUE
-while (($#)); do
+read_option() {
     case $1 in
-        --help | -h) usage; exit 0 ;;
-        --without-own-term-check) own_term_check=FALSE; shift; continue ;;
-        --jar | --terms | --timeouts | --proposals | --workers | --memory) (($# > 1)) || wrong "$1 needs a value" ;;
+        --jar) jar=${2:-$(wrong '--jar needs a value')} ;;
+        --workers) workers=$(number "$1" "$2" 1 999) ;;
         *) wrong "\`$1\` is not an argument" ;;
     esac
-    case $1 in
-        --jar) jar=$2 ;;
-        --terms) terms=$(number "$1" "$2" 1 99) ;;
-        --timeouts) timeouts=$(number "$1" "$2" 1 999) ;;
-        --proposals) proposals=$(number "$1" "$2" 0 999) ;;
-        --workers) workers=$(number "$1" "$2" 1 999) ;;
-        --memory) memory=$(number "$1" "$2" 256 999999) ;;
-    esac
-    shift 2
-done
-[[ -n $terms || -z $timeouts$proposals ]] || wrong '--timeouts and --proposals need --terms'
+}
 
-if [[ -z $jar ]]; then
-    echo 'TLC is needed: give it with --jar tla2tools.jar, from the releases of the TLA+ tools'
-    echo 'skipped'
-    exit 0
-fi
+jar='' workers=1
+read_arguments "$@"
+[[ -n $jar ]] || skip 'TLC is needed: give it with --jar tla2tools.jar, from the releases of the TLA+ tools'
 [[ -f $jar ]] || wrong "there is no file \`$jar\`"
-if ! command -v java >/dev/null; then
-    echo 'Java is needed: apt-get install default-jre-headless'
-    echo 'skipped'
-    exit 0
-fi
-
+command -v java >/dev/null || skip 'Java is needed: apt-get install default-jre-headless'
 jar=$(cd "$(dirname "$jar")" && pwd)/$(basename "$jar")
-work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
-cd "$work"
-cp "$here/raft.tla" .
 
 # run TERMS TIMEOUTS PROPOSALS: one line.
 run() {
     local bounds="T$1 E${2:--} P$3"
     sed -e "s/^\( *Terms = \).*/\1$1/" -e "s/^\( *Timeouts = \).*/\1${2:-0}/" -e "s/^\( *Proposals = \).*/\1$3/" \
         -e "s/^\( *OwnTermCheck = \).*/\1$own_term_check/" "$here/raft.cfg" >raft.cfg
-    local TIMEFORMAT='%R %U %S'
+    cp "$here/raft.tla" .
     # At the end everything was delivered: no deadlock. TLC unpacks its modules into Java's temporary directory.
-    { time java -XX:+UseParallelGC -Xmx"$memory"m -Djava.io.tmpdir="$work" -cp "$jar" tlc2.TLC -deadlock \
-        -workers "$workers" -metadir "$work/states" raft.tla >report 2>&1 || true; } 2>took
-    local elapsed user system
-    read -r elapsed user system <took
+    timed java -XX:+UseParallelGC -Xmx"$memory"m -Djava.io.tmpdir="$work" -cp "$jar" tlc2.TLC -deadlock \
+        -workers "$workers" -metadir "$work/states" raft.tla
 
     # The last count is the final one; while it runs TLC separates thousands by commas.
     local states transitions depth exhausted='yes' found=''
@@ -84,30 +59,13 @@ run() {
     if [[ -n $found ]]; then
         exhausted='no'
         found="$found, $(($(grep -c '^State [0-9]*:' report) - 1)) events"
-        [[ $own_term_check == FALSE ]] || violated=yes
     elif ! grep -q '^Model checking completed. No error has been found' report; then
-        cat report >&2
-        echo "tlc.sh: $bounds: TLC did not complete" >&2
-        exit 1
+        fail report "$bounds: TLC did not complete"
     fi
-    row "$bounds" tlc "$states" "$transitions" "${depth:--}" "$elapsed" \
-        "$(sum "$user" "$system")" \
-        "$(rate "$states" "$user" "$system")" \
-        - "$exhausted" "$found"
+    result_row "$bounds" tlc "$states" "$transitions" "${depth:--}" - "$exhausted" "$found"
     rm -rf states
 }
 
-violated=no
 echo "TLC $(java -cp "$jar" tlc2.TLC -help 2>&1 | sed -n 's/^.*TLC2 Version \([0-9.]*\).*/\1/p' | head -1)," \
     "$(java -version 2>&1 | head -1)"
-head_row
-if [[ -n $terms ]]; then
-    run "$terms" "$timeouts" "${proposals:-0}"
-elif [[ $own_term_check == FALSE ]]; then
-    run 4 4 0
-else
-    run 2 2 0
-    run 2 2 1
-    run 3 3 0
-fi
-[[ $violated == no ]] || exit 12
+table '2 2 0' '2 2 1' '3 3 0'

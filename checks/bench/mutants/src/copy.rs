@@ -10,8 +10,8 @@ use anyhow::{Context, Result, bail, ensure};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::list::{self, Mutant, Source};
-use crate::switches::{MODULE, Mutated, Part};
+use mutants::list::{self, Mutant, Source};
+use mutants::switches::{MODULE, Mutated, Part};
 
 /// The workspace.
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../..");
@@ -68,11 +68,11 @@ fn link_workspace(copy: &Path) -> Result<()> {
     if copy.exists() {
         fs::remove_dir_all(copy)?;
     }
-    for (shared, own) in [("", "impl"), ("impl", "core"), ("impl/core", "src")] {
-        fs::create_dir_all(copy.join(shared).join(own))?;
+    for (shared, copied) in [("", "impl"), ("impl", "core"), ("impl/core", "src")] {
+        fs::create_dir_all(copy.join(shared).join(copied))?;
         for entry in fs::read_dir(root.join(shared))? {
             let name = entry?.file_name();
-            if name != own && name != "target" && name != ".git" {
+            if name != copied && name != "target" && name != ".git" {
                 symlink(root.join(shared).join(&name), copy.join(shared).join(&name))?;
             }
         }
@@ -85,8 +85,8 @@ fn write_core<'a>(src: &Path, sources: &'a [Source], mutants: &[Mutant]) -> Resu
     fs::write(src.join("mutant.rs"), MODULE)?;
     let mut files = Vec::new();
     for source in sources {
-        let own: Vec<&Mutant> = mutants.iter().filter(|mutant| mutant.file == source.name).collect();
-        let mut file = Mutated::new(source, &own);
+        let in_file: Vec<&Mutant> = mutants.iter().filter(|mutant| mutant.file == source.name).collect();
+        let mut file = Mutated::new(source, &in_file);
         if source.name == "lib.rs" {
             // With the standard library, more mutants compile: their new values are made of `Box` and `vec!`.
             ensure!(file.text.contains("#![no_std]"), "impl/core/src/lib.rs: `#![no_std]` is missing");
@@ -124,7 +124,7 @@ fn blamed(message: &Value, files: &[(&str, Mutated)]) -> Option<Part> {
     spans.sort_by_key(|span| span["is_primary"] != true);
     spans.into_iter().find_map(|span| {
         let name = Path::new(span["file_name"].as_str()?).file_name()?;
-        let (_, file) = files.iter().find(|(own, _)| name == *own)?;
+        let (_, file) = files.iter().find(|(known, _)| name == *known)?;
         file.part_at(usize::try_from(span["byte_start"].as_u64()?).ok()?)
     })
 }

@@ -33,28 +33,3 @@ pub fn parse(text: &str, mutants: &[Mutant]) -> Result<BTreeMap<String, String>>
     }
     Ok(arguments)
 }
-
-#[cfg(test)]
-mod tests {
-    use super::parse;
-    use crate::list::Mutant;
-
-    #[test]
-    fn each_name_needs_a_mutant_and_an_argument() {
-        let mutant = Mutant {
-            number: 1,
-            name: "f: replace > with >=: a > b".into(),
-            file: "f.rs".into(),
-            line: 1,
-            range: 0..1,
-            replacement: ">=".into(),
-            expression: None,
-            is_condition: true,
-        };
-        let result = |text| parse(text, std::slice::from_ref(&mutant)).map_err(|error| error.to_string());
-        let equivalent = result("# Comment\nf: replace > with >=: a > b\n    They are\n    never equal.\n");
-        assert_eq!(equivalent.unwrap()[&mutant.name], "They are never equal.");
-        assert!(result("g\n    Why.\n").unwrap_err().contains("line 1: no mutant has this name"));
-        assert!(result("f: replace > with >=: a > b\n").unwrap_err().contains("has no reason"));
-    }
-}

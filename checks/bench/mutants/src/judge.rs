@@ -11,7 +11,7 @@ use anyhow::{Context, Result, ensure};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::list::Mutant;
+use mutants::list::Mutant;
 
 /// Factor by which a mutant may have more states than the correct core, plus 10,000. A larger search is INCOMPLETE.
 const MAX_GROWTH: u64 = 4;
@@ -45,10 +45,10 @@ pub struct World {
     pub differing: BTreeSet<usize>,
 }
 
-/// Result of a search.
+/// Result of a search: the verdict of `check`, or `Endless`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "UPPERCASE")]
-pub enum Verdict {
+pub enum Ending {
     /// The search is complete, and the mutant was not noticed.
     Verified,
     /// The search did not end within its limits.
@@ -65,13 +65,13 @@ pub enum Verdict {
 
 /// Result of exploring one world with one mutant.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Finding {
+pub struct Trial {
     /// Name of the mutant.
     pub mutant: String,
     /// Name of the world.
     pub world: String,
     /// Verdict.
-    pub verdict: Verdict,
+    pub verdict: Ending,
     /// Violated property, missed witness, limit or error. Empty for VERIFIED.
     pub what: String,
     /// Duration of the search.
@@ -85,10 +85,10 @@ impl World {
     }
 }
 
-impl Verdict {
+impl Ending {
     /// Returns whether the mutant counts as caught.
     pub fn is_caught(self) -> bool {
-        matches!(self, Verdict::Violated | Verdict::Vacuous | Verdict::Endless)
+        matches!(self, Ending::Violated | Ending::Vacuous | Ending::Endless)
     }
 }
 
@@ -119,7 +119,7 @@ impl Checker {
     }
 
     /// Explores a world with a mutant. The report stays until the next search.
-    pub fn judge(&self, mutant: &Mutant, world: &World) -> Result<Finding> {
+    pub fn judge(&self, mutant: &Mutant, world: &World) -> Result<Trial> {
         let dir = self.dir.join(format!("mutant-{}", mutant.number));
         if dir.exists() {
             fs::remove_dir_all(&dir)?;
@@ -131,11 +131,11 @@ impl Checker {
         let start = Instant::now();
         let (verdict, what) = match exit_within(&mut search, limit)? {
             Some(_) => report(&dir)
-                .map_or((Verdict::Error, "`check` wrote no report".to_string()), |report| finding(&report)),
-            None => (Verdict::Incomplete, "out of time or memory".to_string()),
+                .map_or((Ending::Error, "`check` wrote no report".to_string()), |report| ending(&report)),
+            None => (Ending::Incomplete, "out of time or memory".to_string()),
         };
         let seconds = start.elapsed().as_secs_f64();
-        Ok(Finding { mutant: mutant.name.clone(), world: world.name(), verdict, what, seconds })
+        Ok(Trial { mutant: mutant.name.clone(), world: world.name(), verdict, what, seconds })
     }
 
     fn search(&self, check: &str, world: usize, dir: &Path) -> Command {
@@ -186,19 +186,20 @@ fn report(dir: &Path) -> Result<Value> {
 }
 
 /// Returns the verdict of a report, and its reason.
-fn finding(report: &Value) -> (Verdict, String) {
+fn ending(report: &Value) -> (Ending, String) {
     let list = |name: &str| report[name].as_array().cloned().unwrap_or_default().into_iter();
-    let violated = list("properties").find(|own| own["holds"] == false && own["kind"] != "sometimes");
-    let verdict = match serde_json::from_value(report["verdict"].clone()).unwrap_or(Verdict::Error) {
-        Verdict::Incomplete if violated.is_some() => Verdict::Endless,
+    let violated =
+        list("properties").find(|property| property["holds"] == false && property["kind"] != "sometimes");
+    let verdict = match serde_json::from_value(report["verdict"].clone()).unwrap_or(Ending::Error) {
+        Ending::Incomplete if violated.is_some() => Ending::Endless,
         verdict => verdict,
     };
     let what = match verdict {
-        Verdict::Violated | Verdict::Endless => violated,
-        Verdict::Vacuous => list("properties")
-            .find(|own| own["holds"] == false)
+        Ending::Violated | Ending::Endless => violated,
+        Ending::Vacuous => list("properties")
+            .find(|property| property["holds"] == false)
             .or_else(|| list("actions").find(|action| action["taken"] == 0)),
-        Verdict::Incomplete => report["limit"].as_str().map(Value::from),
+        Ending::Incomplete => report["limit"].as_str().map(Value::from),
         _ => report["error"].as_str().map(Value::from),
     };
     let what = what.map(|what| what["name"].as_str().or(what.as_str()).unwrap_or_default().to_string());

@@ -1,4 +1,4 @@
-//! Random executions, for comparison: `lab random` on each mutant.
+//! Random executions, for comparison: `raftlab random` on each mutant.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -13,12 +13,11 @@ use crate::judge::{differing, exit_within, with_memory_limit};
 /// Number of seeds for each mutant.
 pub const SEEDS: u32 = 300;
 
-/// Maximum duration of `lab random` with one seed. The correct core takes less than a second.
+/// Maximum duration of `raftlab random` with one seed. The correct core takes less than a second.
 const LIMIT: Duration = Duration::from_secs(15);
 
-/// Exit codes of `lab random` that stand for a violation: of safety, liveness, determinism, linearizability, or of the
-/// journals' replay.
-const VIOLATIONS: [i32; 5] = [12, 13, 22, 23, 24];
+/// Exit codes of `raftlab random` that stand for a violation of safety or liveness.
+const VIOLATIONS: [i32; 2] = [12, 13];
 
 /// A seed, and its run with the correct core.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -29,18 +28,18 @@ pub struct Seed {
     differing: BTreeSet<usize>,
 }
 
-/// Result of `lab random` for one mutant.
+/// Result of `raftlab random` for one mutant.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct InLab {
     /// Name of the mutant.
     pub name: String,
     /// Outcome of its runs.
-    pub outcome: Outcome,
+    pub outcome: Detection,
 }
 
 /// Outcome of all seeds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Outcome {
+pub enum Detection {
     /// A run violated a property.
     Caught,
     /// The program failed, or ran out of time or memory.
@@ -49,13 +48,13 @@ pub enum Outcome {
     Missed,
 }
 
-impl Outcome {
+impl Detection {
     /// Returns the name of the outcome, as tables print it.
     pub fn name(self) -> &'static str {
         match self {
-            Outcome::Caught => "caught",
-            Outcome::NoVerdict => "no verdict",
-            Outcome::Missed => "missed",
+            Detection::Caught => "caught",
+            Detection::NoVerdict => "no verdict",
+            Detection::Missed => "missed",
         }
     }
 }
@@ -65,20 +64,20 @@ pub fn run_correct(program: &Path, number: u32, dir: &Path) -> Result<Seed> {
     let differing = differing(random(program, number, dir), &dir.join(format!("reports/seed-{number}.txt")));
     Ok(Seed {
         number,
-        differing: differing.with_context(|| format!("lab random --seeds 1 --seed {number}"))?,
+        differing: differing.with_context(|| format!("raftlab random --seeds 1 --seed {number}"))?,
     })
 }
 
 /// Runs the seeds in which this mutant makes a difference, until one does not pass.
-pub fn run(program: &Path, mutant: usize, seeds: &[&Seed], dir: &Path) -> Result<Outcome> {
+pub fn run(program: &Path, mutant: usize, seeds: &[&Seed], dir: &Path) -> Result<Detection> {
     for seed in seeds.iter().filter(|seed| seed.differing.contains(&mutant)) {
         match exit_within(random(program, seed.number, dir).env("MUTANT", mutant.to_string()), LIMIT)? {
             Some(0) => {}
-            Some(code) if VIOLATIONS.contains(&code) => return Ok(Outcome::Caught),
-            _ => return Ok(Outcome::NoVerdict),
+            Some(code) if VIOLATIONS.contains(&code) => return Ok(Detection::Caught),
+            _ => return Ok(Detection::NoVerdict),
         }
     }
-    Ok(Outcome::Missed)
+    Ok(Detection::Missed)
 }
 
 fn random(program: &Path, seed: u32, dir: &Path) -> Command {

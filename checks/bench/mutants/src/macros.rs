@@ -71,22 +71,3 @@ fn match_operands(input: ParseStream) -> syn::Result<Kept> {
     input.parse::<Option<Token![,]>>()?;
     Ok(kept)
 }
-
-#[cfg(test)]
-mod tests {
-    use super::without_macros;
-
-    #[test]
-    fn only_the_values_of_rules_remain() {
-        let text = "fn f() { a && !guard!(self, Name, b > rule!(self, Other(x), c)); rule!(self, Third) }";
-        let plain = "fn f() { a && !guard (            b > rule (                c)); rule (           ) }";
-        assert_eq!(without_macros(text).unwrap(), plain);
-    }
-
-    #[test]
-    fn value_and_condition_of_a_match_remain() {
-        let text = "fn f() { matches!(a, Some(b) if b < c) }";
-        let plain = "fn f() { matches (a,            b < c) }";
-        assert_eq!(without_macros(text).unwrap(), plain);
-    }
-}

@@ -9,14 +9,10 @@
 //! 5. With `--lab`, all of them also run in the simulator (`lab.rs`).
 
 mod copy;
-mod equivalent;
 mod journal;
 mod judge;
 mod lab;
-mod list;
-mod macros;
 mod order;
-mod switches;
 mod table;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,11 +23,12 @@ use std::thread::available_parallelism;
 
 use anyhow::Result;
 use clap::Parser;
+use mutants::equivalent;
+use mutants::list::Mutant;
 
 use self::journal::Journal;
-use self::judge::{Checker, Finding, World};
-use self::lab::{InLab, Outcome, Seed};
-use self::list::Mutant;
+use self::judge::{Checker, Trial, World};
+use self::lab::{Detection, InLab, Seed};
 
 /// Counts how many small changes of the Raft core `check` notices
 ///
@@ -53,7 +50,7 @@ struct Flags {
     /// Explore only worlds with at most this many states: a first impression in a fraction of the time
     #[arg(long, value_name = "N", default_value_t = u64::MAX, hide_default_value = true)]
     max_states: u64,
-    /// For comparison, also run `lab random` with 300 seeds on each mutant
+    /// For comparison, also run `raftlab random` with 300 seeds on each mutant
     #[arg(long)]
     lab: bool,
     /// Number of mutants to test at once [default: number of cores]
@@ -77,7 +74,7 @@ fn main() -> Result<()> {
     let checker = Checker { program, dir: dir.join("reports") };
     let worlds = worlds(&checker, &dir, build, flags.max_states, threads)?;
 
-    let mut journal: Journal<Finding> = Journal::open(&dir.join("results.jsonl"), build)?;
+    let mut journal: Journal<Trial> = Journal::open(&dir.join("results.jsonl"), build)?;
     let drawn = draw(&copied.mutants, &flags);
     let mut mutants = drawn.clone();
     mutants.retain(|mutant| !equivalent.contains_key(&mutant.name));
@@ -95,9 +92,9 @@ fn main() -> Result<()> {
             threads,
             tasks,
             |(mutant, world)| checker.judge(mutant, world),
-            |_, finding| {
-                if finding.verdict.is_caught() {
-                    println!("    {}: {}  {}", finding.world, finding.what, finding.mutant);
+            |_, trial| {
+                if trial.verdict.is_caught() {
+                    println!("    {}: {}  {}", trial.world, trial.what, trial.mutant);
                 }
             },
         )?;
@@ -112,12 +109,12 @@ fn main() -> Result<()> {
 }
 
 /// Returns the names of the mutants that were caught.
-fn caught<'a>(findings: impl Iterator<Item = &'a Finding>) -> BTreeSet<&'a str> {
-    findings.filter(|finding| finding.verdict.is_caught()).map(|finding| finding.mutant.as_str()).collect()
+fn caught<'a>(trials: impl Iterator<Item = &'a Trial>) -> BTreeSet<&'a str> {
+    trials.filter(|trial| trial.verdict.is_caught()).map(|trial| trial.mutant.as_str()).collect()
 }
 
-/// Runs `lab random` on these mutants. Returns the outcome for each of them, by name.
-fn random(mutants: &[&Mutant], dir: &Path, threads: usize) -> Result<BTreeMap<String, Outcome>> {
+/// Runs `raftlab random` on these mutants. Returns the outcome for each of them, by name.
+fn random(mutants: &[&Mutant], dir: &Path, threads: usize) -> Result<BTreeMap<String, Detection>> {
     let program = copy::build(dir, "raftlab-lab", "raftlab")?;
     let build = fingerprint(&program)?;
     let mut seeds: Journal<Seed> = Journal::open(&dir.join("seeds.jsonl"), build)?;

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::journal::Journal;
-use crate::judge::{Finding, World};
-use crate::list::Mutant;
+use crate::judge::{Trial, World};
+use mutants::list::Mutant;
 
 /// Number of mutants of a file that were judged in a world, and how many of them it caught.
 #[derive(Clone, Copy, Default)]
@@ -19,21 +19,21 @@ pub fn next_searches<'a>(
     mutants: &[&'a Mutant],
     all: &[Mutant],
     worlds: &'a [World],
-    journal: &Journal<Finding>,
+    journal: &Journal<Trial>,
 ) -> Vec<(&'a Mutant, &'a World)> {
     let files: BTreeMap<&str, &str> =
         all.iter().map(|mutant| (mutant.name.as_str(), mutant.file.as_str())).collect();
     let mut records: BTreeMap<(&str, &str), Record> = BTreeMap::new();
-    for finding in journal.history().chain(journal.results()) {
-        if let Some(file) = files.get(finding.mutant.as_str()) {
-            let record = records.entry((file, &finding.world)).or_default();
+    for trial in journal.history().chain(journal.results()) {
+        if let Some(file) = files.get(trial.mutant.as_str()) {
+            let record = records.entry((file, &trial.world)).or_default();
             record.judged += 1;
-            record.caught += u32::from(finding.verdict.is_caught());
+            record.caught += u32::from(trial.verdict.is_caught());
         }
     }
     let caught = crate::caught(journal.results());
     let judged: BTreeSet<(&str, &str)> =
-        journal.results().map(|finding| (finding.mutant.as_str(), finding.world.as_str())).collect();
+        journal.results().map(|trial| (trial.mutant.as_str(), trial.world.as_str())).collect();
     // Estimated chance that this world catches the mutant, per second of search.
     let gain = |mutant: &Mutant, world: &World| {
         let record = records.get(&(mutant.file.as_str(), &world.name())).copied().unwrap_or_default();

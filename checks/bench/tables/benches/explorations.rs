@@ -47,7 +47,9 @@ fn explorations(criterion: &mut Criterion) {
         });
     }
     group.bench_function("raft, symmetric", |bencher| {
-        bencher.iter(|| explore(&raft).interchangeable(0..3).keep_going().max_depth(8).run().expect("an exploration"));
+        bencher.iter(|| {
+            explore(&raft).interchangeable(0..3).keep_going().max_depth(8).run().expect("an exploration")
+        });
     });
     group.finish();
 }

@@ -16,8 +16,8 @@ use std::time::{Duration, Instant};
 use clap::{Parser, ValueEnum};
 use raftlab_client::client::{Client, EndpointError, Failure, Options, Reason};
 use raftlab_client::load::{self, Limits, Target};
-use raftlab_node::load::{Mix, Plan};
 use raftlab_node::api::Code;
+use raftlab_node::load::{Mix, Plan};
 use raftlab_node::operation::{Action, Outcome};
 use serde_json::json;
 

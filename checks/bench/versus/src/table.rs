@@ -7,6 +7,14 @@ use serde_json::Value;
 /// The key of a row: storage medium, operation, and number of clients.
 type Row = (String, String, u64);
 
+/// The pairs of columns after the ratio: heading, field of a run, and decimal places.
+const PAIRS: [(&str, &str, usize); 4] = [
+    ("p50 ms", "p50_ms", 2),
+    ("p99 ms", "p99_ms", 2),
+    ("fsync p50us", "fsync_p50_us", 0),
+    ("cpu leader %", "leader_cpu_percent", 0),
+];
+
 /// Prints the table for lines of JSON.
 pub fn print(lines: &str) -> Result<(), serde_json::Error> {
     let mut runs: BTreeMap<Row, BTreeMap<String, Vec<Value>>> = BTreeMap::new();
@@ -16,42 +24,17 @@ pub fn print(lines: &str) -> Result<(), serde_json::Error> {
         let row = (text("medium"), text("operation"), run["clients"].as_u64().unwrap_or(0));
         runs.entry(row).or_default().entry(text("system")).or_default().push(run);
     }
-    println!(
-        "{:8} {:5} {:>8} {:>12} {:>12} {:>6}   {:>9} {:>9}   {:>9} {:>9}   {:>11} {:>11}   {:>12} {:>12} {:>5}",
-        "medium",
-        "op",
-        "clients",
-        "raftlab/s",
-        "etcd/s",
-        "ratio",
-        "p50 ms",
-        "p50 ms",
-        "p99 ms",
-        "p99 ms",
-        "fsync p50us",
-        "fsync p50us",
-        "cpu leader %",
-        "cpu leader %",
-        "runs"
-    );
+    let headings = PAIRS.map(|(heading, ..)| format!("   {heading:>12} {heading:>12}")).concat();
+    println!("medium   op     clients    raftlab/s       etcd/s  ratio{headings}  runs");
     for ((medium, operation, clients), systems) in &runs {
         let value =
             |system: &str, field: &str| median(systems.get(system).map_or(&[][..], Vec::as_slice), field);
         let (ours, theirs) = (value("raftlab", "per_second"), value("etcd", "per_second"));
-        println!(
-            "{medium:8} {operation:5} {clients:>8} {ours:>12.0} {theirs:>12.0} {:>6.2}   {:>9.2} {:>9.2}   {:>9.2} \
-             {:>9.2}   {:>11.0} {:>11.0}   {:>12.0} {:>12.0} {:>5}",
-            ours / theirs,
-            value("raftlab", "p50_ms"),
-            value("etcd", "p50_ms"),
-            value("raftlab", "p99_ms"),
-            value("etcd", "p99_ms"),
-            value("raftlab", "fsync_p50_us"),
-            value("etcd", "fsync_p50_us"),
-            value("raftlab", "leader_cpu_percent"),
-            value("etcd", "leader_cpu_percent"),
-            systems.values().map(Vec::len).min().unwrap_or(0),
-        );
+        print!("{medium:8} {operation:5} {clients:>8} {ours:>12.0} {theirs:>12.0} {:>6.2}", ours / theirs);
+        for (_, field, places) in PAIRS {
+            print!("   {:>12.places$} {:>12.places$}", value("raftlab", field), value("etcd", field));
+        }
+        println!(" {:>5}", systems.values().map(Vec::len).min().unwrap_or(0));
     }
     let errors: u64 =
         runs.values().flat_map(BTreeMap::values).flatten().filter_map(|run| run["errors"].as_u64()).sum();

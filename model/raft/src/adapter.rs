@@ -13,12 +13,12 @@ use raftlab_core::{
     Body, Config, DiskQueue, Durable, Effects, Entry, Index, Input, Membership, Message, NodeId, Outbox,
     Payload, Raft, ReadAt, ReadId, Role, Round, Rule, Snapshot, Span, Standing, Time, Timer, Voters, Write,
 };
+use raftlab_explorer::{catch_panic, panic_message};
 use stateright::actor::{Actor, Id, Out, model_timeout};
 
 use crate::bounds::{Bounds, Disk};
 use crate::event::{Event, Fault, Label, Reconfiguration, Tick};
 use crate::host_bug::{self, HostBug};
-use crate::panics::{catch_panic, panic_message};
 use crate::property::{self, CoreStep, Property};
 use crate::server::{Clock, Ghosts, Server, StepViolation};
 use crate::snapshot;

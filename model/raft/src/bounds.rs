@@ -8,6 +8,7 @@ use std::str::FromStr;
 
 use raftlab_core::{Config, Features, Index, Lease, NodeId, ReadMode, Rule, Span, Term, Voters};
 
+use crate::listed::listed;
 use crate::snapshot::ENTRY_BYTES;
 
 /// Limits of a search: the size of its world, how often each event may happen in one execution, at all servers
@@ -80,6 +81,25 @@ pub const FEATURES: [(&str, Feature); 3] = [
     ("disregard-votes", |features| &mut features.disregard_votes),
 ];
 
+/// Function that returns the field of one limit.
+type Limit = fn(&mut Bounds) -> &mut u32;
+
+/// Limits that are 0 by default, by their names in the text form.
+const LIMITS: [(&str, Limit); 12] = [
+    ("proposals", |bounds| &mut bounds.max_proposals),
+    ("resends", |bounds| &mut bounds.max_resends),
+    ("heartbeats", |bounds| &mut bounds.max_heartbeats),
+    ("retries", |bounds| &mut bounds.max_retries),
+    ("crashes", |bounds| &mut bounds.max_crashes),
+    ("faults", |bounds| &mut bounds.max_faults),
+    ("transfers", |bounds| &mut bounds.max_transfers),
+    ("changes", |bounds| &mut bounds.max_config_changes),
+    ("compactions", |bounds| &mut bounds.max_compactions),
+    ("reads", |bounds| &mut bounds.max_reads),
+    ("clock ticks", |bounds| &mut bounds.max_ticks),
+    ("skew", |bounds| &mut bounds.max_skew),
+];
+
 /// Moment at which a server's writes become durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Disk {
@@ -90,15 +110,17 @@ pub enum Disk {
     Buffered,
 }
 
-/// The network types of stateright.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum NetworkKind {
-    /// A set of all messages ever sent. Each may arrive at any time, several times, or never.
-    Set,
-    /// A multiset. Each message arrives at most once, in any order.
-    Bag,
-    /// One queue for each sender and receiver. Messages arrive in order, but the first message of a queue may be lost.
-    Ordered,
+listed! {
+    /// The network types of stateright.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum NetworkKind {
+        /// A set of all messages ever sent. Each may arrive at any time, several times, or never.
+        Set = "set",
+        /// A multiset. Each message arrives at most once, in any order.
+        Bag = "bag",
+        /// One queue for each sender and receiver. Messages arrive in order, but the first message of a queue may be lost.
+        Ordered = "ordered",
+    }
 }
 
 /// An error in the text form of [`Bounds`] or [`NetworkKind`].
@@ -219,27 +241,16 @@ impl fmt::Display for Bounds {
             write!(f, " · {initial_voters} initial voters")?;
         }
         write!(f, " · terms <= {}", self.max_term)?;
-        let limits = [
-            ("timeouts", self.max_timeouts),
-            ("proposals", Some(self.max_proposals).filter(|n| *n > 0)),
-            ("resends", Some(self.max_resends).filter(|n| *n > 0)),
-            ("heartbeats", Some(self.max_heartbeats).filter(|n| *n > 0)),
-            ("retries", Some(self.max_retries).filter(|n| *n > 0)),
-            ("crashes", Some(self.max_crashes).filter(|n| *n > 0)),
-            ("faults", Some(self.max_faults).filter(|n| *n > 0)),
-            ("transfers", Some(self.max_transfers).filter(|n| *n > 0)),
-            ("changes", Some(self.max_config_changes).filter(|n| *n > 0)),
-            ("compactions", Some(self.max_compactions).filter(|n| *n > 0)),
-            ("reads", Some(self.max_reads).filter(|n| *n > 0)),
-            ("clock ticks", Some(self.max_ticks).filter(|n| *n > 0)),
-            ("skew", Some(self.max_skew).filter(|n| *n > 0)),
-            ("entries per message", u32::try_from(self.max_entries).ok().filter(|n| *n != 1)),
-            ("entries per chunk", u32::try_from(self.max_chunk).ok().filter(|n| *n != 1)),
-        ];
-        for (name, limit) in limits {
-            if let Some(limit) = limit {
-                write!(f, " · {name} <= {limit}")?;
-            }
+        if let Some(timeouts) = self.max_timeouts {
+            write!(f, " · timeouts <= {timeouts}")?;
+        }
+        let limits = LIMITS.map(|(name, field)| (name, *field(&mut self.clone())));
+        for (name, limit) in limits.into_iter().filter(|(_, limit)| *limit > 0) {
+            write!(f, " · {name} <= {limit}")?;
+        }
+        let sizes = [("message", self.max_entries), ("chunk", self.max_chunk)];
+        for (name, entries) in sizes.into_iter().filter(|(_, entries)| *entries != 1) {
+            write!(f, " · entries per {name} <= {entries}")?;
         }
         if self.disk == Disk::Buffered {
             f.write_str(" · buffered disk")?;
@@ -316,21 +327,12 @@ impl Bounds {
             match name {
                 "terms" => self.max_term = limit.parse().ok()?,
                 "timeouts" => self.max_timeouts = Some(limit.parse().ok()?),
-                "proposals" => self.max_proposals = limit.parse().ok()?,
-                "resends" => self.max_resends = limit.parse().ok()?,
-                "heartbeats" => self.max_heartbeats = limit.parse().ok()?,
-                "retries" => self.max_retries = limit.parse().ok()?,
-                "crashes" => self.max_crashes = limit.parse().ok()?,
-                "faults" => self.max_faults = limit.parse().ok()?,
-                "transfers" => self.max_transfers = limit.parse().ok()?,
-                "changes" => self.max_config_changes = limit.parse().ok()?,
-                "compactions" => self.max_compactions = limit.parse().ok()?,
-                "reads" => self.max_reads = limit.parse().ok()?,
-                "clock ticks" => self.max_ticks = limit.parse().ok()?,
-                "skew" => self.max_skew = limit.parse().ok()?,
                 "entries per message" => self.max_entries = limit.parse().ok().filter(|n| *n > 0)?,
                 "entries per chunk" => self.max_chunk = limit.parse().ok().filter(|n| *n > 0)?,
-                _ => return None,
+                _ => {
+                    let (_, field) = LIMITS.iter().find(|(known, _)| *known == name)?;
+                    *field(self) = limit.parse().ok()?;
+                }
             }
         } else if let Some(servers) = part.strip_suffix(" servers") {
             self.servers = servers.parse().ok().filter(|n| (1..=9).contains(n))?;
@@ -352,20 +354,6 @@ impl Bounds {
             return None;
         }
         Some(())
-    }
-}
-
-impl NetworkKind {
-    /// All network kinds.
-    pub const ALL: [NetworkKind; 3] = [NetworkKind::Set, NetworkKind::Bag, NetworkKind::Ordered];
-
-    /// Returns the name that bounds and the command line use.
-    pub fn name(self) -> &'static str {
-        match self {
-            NetworkKind::Set => "set",
-            NetworkKind::Bag => "bag",
-            NetworkKind::Ordered => "ordered",
-        }
     }
 }
 

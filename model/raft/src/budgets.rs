@@ -110,12 +110,12 @@ fn charge(limits: &[u32], at: usize, spent: &mut [u32]) -> bool {
     allowed
 }
 
-/// Returns whether the clock at `own` may advance without leading another clock by more than `skew`. Stopped clocks
+/// Returns whether the clock at `slot` may advance without leading another clock by more than `skew`. Stopped clocks
 /// are ignored.
-fn is_within_skew(spent: &[u32], own: usize, skew: u32) -> bool {
+fn is_within_skew(spent: &[u32], slot: usize, skew: u32) -> bool {
     let mut others =
-        spent.iter().enumerate().skip(CLOCKS).filter(|(at, clock)| *at != own && **clock != STOPPED);
-    others.all(|(_, other)| spent[own] < other.saturating_add(skew))
+        spent.iter().enumerate().skip(CLOCKS).filter(|(at, clock)| *at != slot && **clock != STOPPED);
+    others.all(|(_, other)| spent[slot] < other.saturating_add(skew))
 }
 
 /// Returns the index of the last command that `after` has applied, if it is higher than in `before`: from then on, a

@@ -67,9 +67,9 @@ fn awaits(leader: &Raft, peer: NodeId, answered: Round) -> bool {
     })
 }
 
-/// Returns whether [`is_dead`] is correct if the servers have the defect `way`: a disabled rule or a host bug.
-pub fn is_sound_for(way: Option<Weakening>) -> bool {
-    match way {
+/// Returns whether [`is_dead`] is correct if the servers have the defect `weakening`: a disabled rule or a host bug.
+pub fn is_sound_for(weakening: Option<Weakening>) -> bool {
+    match weakening {
         None => true,
         Some(Weakening::Rule(rule)) => !matches!(
             rule,

@@ -12,7 +12,7 @@ use crate::event::Tick;
 use crate::meters::Kind;
 use crate::property::{Check, Property};
 use crate::server::{Observed, Server};
-use crate::symmetry::{self, Renaming};
+use crate::symmetry::Renaming;
 use crate::witness::{Seen, Witness};
 use crate::world::RaftModel;
 
@@ -29,7 +29,7 @@ impl System for RaftModel {
         self.setup
             .judged()
             .map(|property| explored(property, self.inner.actors.len()))
-            .chain(self.setup.witnesses.iter().map(|own| witnessed(own)))
+            .chain(self.setup.witnesses.iter().map(|witness| witnessed(witness)))
             .collect()
     }
 
@@ -84,16 +84,15 @@ impl System for RaftModel {
     fn symmetries(&self) -> Vec<Permutation> {
         let servers = self.inner.actors.len();
         let initial_voters = self.setup.bounds.initial_voters.unwrap_or(servers);
-        if symmetry::is_sound_for(self.setup.weakening) && !self.setup.is_calm_judged() {
-            // A server of the initial cluster knows the initial configuration, one that joins does not. The two kinds
-            // are not interchangeable.
-            Permutation::all_of(0..servers, servers)
-                .into_iter()
-                .filter(|by| by.places().iter().take(initial_voters).all(|place| *place < initial_voters))
-                .collect()
-        } else {
-            vec![Permutation::identity(servers)]
+        if self.setup.is_calm_judged() {
+            return vec![Permutation::identity(servers)];
         }
+        // A server of the initial cluster knows the initial configuration, one that joins does not. The two kinds
+        // are not interchangeable.
+        Permutation::all_of(0..servers, servers)
+            .into_iter()
+            .filter(|by| by.places().iter().take(initial_voters).all(|place| *place < initial_voters))
+            .collect()
     }
 
     fn permute_state(&self, _: Id, server: &Server, by: &Permutation) -> Server {
@@ -117,8 +116,8 @@ impl RaftModel {
 
 /// Returns a property in the explorer's form. Step properties were checked when the step was taken, and the result is
 /// stored in the server.
-fn explored(own: &'static Property, servers: usize) -> Explored<RaftModel> {
-    let reads = match own.check {
+fn explored(property: &'static Property, servers: usize) -> Explored<RaftModel> {
+    let reads = match property.check {
         Check::One(judge) => Reads::One(Box::new(move |_, server: &Server| judge(server.observed()).is_ok())),
         Check::Pair(judge) if servers == 1 => Reads::One(Box::new(move |_, server: &Server| {
             judge(server.observed(), server.observed()).is_ok()
@@ -135,19 +134,19 @@ fn explored(own: &'static Property, servers: usize) -> Explored<RaftModel> {
         }
         Check::Step(_) | Check::Recovery(_) | Check::Core(_) | Check::NoPanic | Check::NoGrowth => {
             Reads::One(Box::new(|_, server: &Server| {
-                server.violation.as_ref().is_none_or(|broken| broken.property != own.name)
+                server.violation.as_ref().is_none_or(|broken| broken.property != property.name)
             }))
         }
     };
-    Explored { expectation: Expectation::Always, name: own.name, reads }
+    Explored { expectation: Expectation::Always, name: property.name, reads }
 }
 
 /// Returns a witness in the explorer's form: a property that must hold in some state.
-fn witnessed(own: &'static Witness) -> Explored<RaftModel> {
-    let reads = match own.seen {
+fn witnessed(witness: &'static Witness) -> Explored<RaftModel> {
+    let reads = match witness.seen {
         Seen::One(seen) => Reads::One(Box::new(move |_, server: &Server| seen(server))),
         Seen::Step(seen) => Reads::Step(Box::new(move |_, was: &Server, is: &Server| seen(was, is))),
         Seen::All(seen) => Reads::All(Box::new(move |servers: &[&Server]| seen(servers))),
     };
-    Explored { expectation: Expectation::Sometimes, name: own.name, reads }
+    Explored { expectation: Expectation::Sometimes, name: witness.name, reads }
 }

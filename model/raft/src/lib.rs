@@ -57,8 +57,8 @@ mod dead;
 mod event;
 mod explorer;
 mod host_bug;
+mod listed;
 mod meters;
-mod panics;
 mod property;
 mod server;
 mod snapshot;
@@ -74,15 +74,15 @@ pub use dead::{is_dead, is_sound_for as dead_is_sound_for};
 pub use event::{Action, Event, Fault, Label, Reconfiguration, Sent, Tick};
 pub use host_bug::{HostBug, replaces};
 pub use meters::{Counters, Kind};
-pub use panics::{catch_panic, panic_message};
 pub use property::{
     COMPACTION, COUNT, Check, CoreStep, LIVENESS, MEMBERSHIP, NO_GROWTH, NO_PANIC, PROPERTIES, Phase,
     Property, SESSIONS, Schedule, Verdict,
 };
+pub use raftlab_explorer::{catch_panic, panic_message};
 pub use server::{AppliedHistory, Clock, CommitQuorum, Ghosts, Observed, Server, StaleRead, StepViolation};
 pub use snapshot::{ENTRY_BYTES, decode as decode_state, encode as encode_state};
 pub use state_machine::{StateMachine, value};
-pub use symmetry::{Renaming, is_sound_for as symmetry_is_sound_for};
+pub use symmetry::Renaming;
 pub use weakening::Weakening;
 pub use witness::{Seen, WITNESSES, Witness};
 pub use world::{RaftModel, Setup, World, at, label};

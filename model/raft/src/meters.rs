@@ -8,49 +8,52 @@ use stateright::actor::ActorModelAction;
 
 use crate::bounds::{Bounds, Disk, NetworkKind};
 use crate::event::{Action, Fault, Tick};
+use crate::listed::listed;
 use crate::property::COUNT;
 
-/// Kinds of actions. A search counts actions by kind, to enforce its bounds and to report coverage.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
-    /// A message arrives.
-    Deliver,
-    /// The first message of a queue is lost.
-    Lose,
-    /// An election timer fires.
-    Timeout,
-    /// A leader sends heartbeats.
-    Heartbeat,
-    /// A leader resends entries.
-    Retry,
-    /// A follower's leader-contact timer fires.
-    Contact,
-    /// A leader checks whether it still hears from a majority.
-    Quorum,
-    /// A leader is asked to transfer leadership.
-    Transfer,
-    /// A leader abandons a leadership transfer.
-    Abandon,
-    /// A leader is asked to change the configuration.
-    Change,
-    /// A server takes a snapshot and compacts its log.
-    Compact,
-    /// A client proposes a command.
-    Propose,
-    /// A client retries a command.
-    Resend,
-    /// A client reads.
-    Read,
-    /// A clock advances.
-    Clock,
-    /// A disk finishes its pending writes.
-    Sync,
-    /// A vote that was checked earlier is granted.
-    Grant,
-    /// A server crashes and restarts.
-    Crash,
-    /// A fault that only a host bug causes.
-    Fault,
+listed! {
+    /// Kinds of actions. A search counts actions by kind, to enforce its bounds and to report coverage.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum Kind {
+        /// A message arrives.
+        Deliver = "deliver",
+        /// The first message of a queue is lost.
+        Lose = "lose",
+        /// An election timer fires.
+        Timeout = "timeout",
+        /// A leader sends heartbeats.
+        Heartbeat = "heartbeat",
+        /// A leader resends entries.
+        Retry = "retry",
+        /// A follower's leader-contact timer fires.
+        Contact = "lose-contact",
+        /// A leader checks whether it still hears from a majority.
+        Quorum = "check-quorum",
+        /// A leader is asked to transfer leadership.
+        Transfer = "transfer",
+        /// A leader abandons a leadership transfer.
+        Abandon = "abandon-transfer",
+        /// A leader is asked to change the configuration.
+        Change = "change",
+        /// A server takes a snapshot and compacts its log.
+        Compact = "compact",
+        /// A client proposes a command.
+        Propose = "propose",
+        /// A client retries a command.
+        Resend = "resend",
+        /// A client reads.
+        Read = "read",
+        /// A clock advances.
+        Clock = "tick",
+        /// A disk finishes its pending writes.
+        Sync = "sync",
+        /// A vote that was checked earlier is granted.
+        Grant = "grant",
+        /// A server crashes and restarts.
+        Crash = "crash",
+        /// A fault that only a host bug causes.
+        Fault = "fault",
+    }
 }
 
 /// Counters of one search.
@@ -69,52 +72,6 @@ pub struct Counters {
 const NEVER: u32 = u32::MAX;
 
 impl Kind {
-    /// All kinds, in the order of their discriminants.
-    pub const ALL: [Kind; 19] = [
-        Kind::Deliver,
-        Kind::Lose,
-        Kind::Timeout,
-        Kind::Heartbeat,
-        Kind::Retry,
-        Kind::Contact,
-        Kind::Quorum,
-        Kind::Transfer,
-        Kind::Abandon,
-        Kind::Change,
-        Kind::Compact,
-        Kind::Propose,
-        Kind::Resend,
-        Kind::Read,
-        Kind::Clock,
-        Kind::Sync,
-        Kind::Grant,
-        Kind::Crash,
-        Kind::Fault,
-    ];
-
-    /// Name of each kind in tables, in the order of [`ALL`](Kind::ALL).
-    pub const NAMES: &'static [&'static str] = &[
-        "deliver",
-        "lose",
-        "timeout",
-        "heartbeat",
-        "retry",
-        "lose-contact",
-        "check-quorum",
-        "transfer",
-        "abandon-transfer",
-        "change",
-        "compact",
-        "propose",
-        "resend",
-        "read",
-        "tick",
-        "sync",
-        "grant",
-        "crash",
-        "fault",
-    ];
-
     /// Returns the kind of an action.
     pub fn of(action: &Action) -> Kind {
         match action {
@@ -167,11 +124,6 @@ impl Kind {
             Kind::Crash => bounds.max_crashes > 0,
             Kind::Grant | Kind::Fault => false,
         }
-    }
-
-    /// Returns the name in tables.
-    pub fn name(self) -> &'static str {
-        Kind::NAMES[self as usize]
     }
 }
 

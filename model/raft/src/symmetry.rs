@@ -16,11 +16,10 @@ use raftlab_core::{Command, Config, Message, Names, NodeId};
 use stateright::actor::{Envelope, Id, Network, Timers};
 
 use crate::adapter::{ServerActor, actor_id, node};
-use crate::event::{Event, Tick};
+use crate::event::Tick;
 use crate::server::{CommitQuorum, Ghosts, Server};
 use crate::snapshot;
 use crate::state_machine;
-use crate::weakening::Weakening;
 
 /// A permutation of the servers' names.
 #[derive(Clone, Debug)]
@@ -31,29 +30,11 @@ pub struct Renaming {
     configs: Arc<[[Arc<Config>; 2]]>,
 }
 
-/// Returns whether servers are interchangeable if they have the defect `way`: a disabled rule or a host bug.
-///
-/// They always are so far, because every weakening affects all servers alike. One that singles out a server must
-/// return `false` here.
-pub fn is_sound_for(way: Option<Weakening>) -> bool {
-    match way {
-        None | Some(Weakening::Rule(_) | Weakening::HostBug(_)) => true,
-    }
-}
-
 impl Renaming {
-    /// Returns all n! renamings of these servers. The first one changes nothing.
-    pub fn all(servers: &[ServerActor]) -> Vec<Renaming> {
-        let configs = configs(servers);
-        let names: Vec<_> = configs.iter().map(|[config, _]| config.id()).collect();
-        let all = permutations(&names).into_iter();
-        all.map(|new| Renaming { new: new.into(), configs: Arc::clone(&configs) }).collect()
-    }
-
     /// Returns the renaming that gives each server the name that belongs to its new position. `positions` holds the new
     /// position of each server, from 0.
     pub fn of(servers: &[ServerActor], positions: &[usize]) -> Renaming {
-        let configs = configs(servers);
+        let configs: Arc<[_]> = servers.iter().map(|server| server.configs().map(Arc::clone)).collect();
         Renaming { new: positions.iter().map(|&position| configs[position][0].id()).collect(), configs }
     }
 
@@ -102,18 +83,6 @@ impl Renaming {
                 Network::UnorderedNonDuplicating(bag.iter().map(|(sent, n)| (envelope(sent), *n)).collect())
             }
             Network::Ordered(queues) => Network::Ordered(queues.iter().map(queue).collect()),
-        }
-    }
-
-    /// Returns the event that happens to the renamed server when `event` happens to the original.
-    #[must_use]
-    pub fn event(&self, event: &Event) -> Event {
-        match event {
-            Event::Deliver { from, message } => {
-                Event::Deliver { from: self.node(*from), message: self.message(message) }
-            }
-            Event::Tick(tick) => Event::Tick(self.tick(*tick)),
-            Event::Fault(fault) => Event::Fault(*fault),
         }
     }
 
@@ -170,59 +139,35 @@ impl Server {
     /// [`StepViolation`](crate::StepViolation)), and traces take it from a step that really happened.
     #[must_use]
     pub fn renamed(&self, config: Arc<Config>, names: &impl Names) -> Server {
-        let Server {
-            raft,
-            disk,
-            writing,
-            queue,
-            applied,
-            machine,
-            ghosts,
-            postponed: held,
-            clock,
-            proposed,
-            violation: broken,
-        } = self;
-        let held = held.as_ref().map(|(from, message)| (names.node(*from), message.renamed(names)));
+        let postponed = self.postponed.as_ref();
         Server {
-            raft: raft.renamed(config, names),
-            disk: disk.renamed(names),
-            writing: writing.as_ref().map(|batch| batch.renamed(names)),
-            queue: queue.renamed(names),
-            applied: *applied,
-            machine: machine.as_ref().map(|machine| machine.renamed(names)),
-            ghosts: ghosts.renamed(names),
-            postponed: held,
-            clock: *clock,
-            proposed: *proposed,
-            violation: broken.clone(),
+            raft: self.raft.renamed(config, names),
+            disk: self.disk.renamed(names),
+            writing: self.writing.as_ref().map(|batch| batch.renamed(names)),
+            queue: self.queue.renamed(names),
+            applied: self.applied,
+            machine: self.machine.as_ref().map(|machine| machine.renamed(names)),
+            ghosts: self.ghosts.renamed(names),
+            postponed: postponed.map(|(from, message)| (names.node(*from), message.renamed(names))),
+            clock: self.clock,
+            proposed: self.proposed,
+            violation: self.violation.clone(),
         }
     }
 }
 
 impl Ghosts {
     fn renamed(&self, names: &impl Names) -> Ghosts {
-        let Ghosts {
-            led_terms: led,
-            applied,
-            committed_in,
-            highest_commit: known,
-            commit_quorums: counted,
-            misapplied,
-            has_unsent,
-            reads_answered: answered,
-            stale,
-        } = self;
         Ghosts {
-            led_terms: led.clone(),
-            applied: applied.iter().map(|entry| entry.renamed(names)).collect(),
-            committed_in: committed_in.clone(),
-            highest_commit: *known,
-            commit_quorums: counted.iter().map(|counted| counted.renamed(names)).collect(),
-            misapplied: misapplied.as_ref().map(|entry| entry.renamed(names)),
-            has_unsent: *has_unsent,
-            reads_answered: *answered,
-            stale: *stale,
+            led_terms: self.led_terms.clone(),
+            applied: self.applied.iter().map(|entry| entry.renamed(names)).collect(),
+            committed_in: self.committed_in.clone(),
+            highest_commit: self.highest_commit,
+            commit_quorums: self.commit_quorums.iter().map(|quorum| quorum.renamed(names)).collect(),
+            misapplied: self.misapplied.as_ref().map(|entry| entry.renamed(names)),
+            has_unsent: self.has_unsent,
+            reads_answered: self.reads_answered,
+            stale: self.stale,
         }
     }
 }
@@ -232,21 +177,4 @@ impl CommitQuorum {
         let CommitQuorum { from, to, members } = self;
         CommitQuorum { from: *from, to: *to, members: members.renamed(names) }
     }
-}
-
-fn configs(servers: &[ServerActor]) -> Arc<[[Arc<Config>; 2]]> {
-    servers.iter().map(|server| server.configs().map(Arc::clone)).collect()
-}
-
-/// Returns all orders of `items`, starting with the given one.
-fn permutations<T: Copy>(items: &[T]) -> Vec<Vec<T>> {
-    if items.is_empty() {
-        return vec![Vec::new()];
-    }
-    let mut all = Vec::new();
-    for (at, first) in items.iter().enumerate() {
-        let rest = [&items[..at], &items[at + 1..]].concat();
-        all.extend(permutations(&rest).into_iter().map(|rest| [&[*first][..], &rest].concat()));
-    }
-    all
 }

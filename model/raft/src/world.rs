@@ -65,7 +65,7 @@ pub struct RaftModel {
     pub(crate) setup: Arc<Setup>,
     /// Maximum of each counter in `World::spent`, such as the number of crashes.
     pub(crate) limits: Arc<[u32]>,
-    meters: Arc<Counters>,
+    counters: Arc<Counters>,
 }
 
 /// A state of the world.
@@ -94,11 +94,11 @@ impl Setup {
         }
     }
 
-    /// Gives all servers the defect `way` (a disabled rule or a host bug), and checks only the property `focus`.
+    /// Gives all servers the defect `weakening` (a disabled rule or a host bug), and checks only the property `focus`.
     #[must_use]
-    pub fn weakened(self, way: Weakening, focus: &'static Property) -> Setup {
-        let remove_dead = self.remove_dead && dead::is_sound_for(Some(way));
-        Setup { weakening: Some(way), focus: Some(focus), remove_dead, ..self }
+    pub fn weakened(self, weakening: Weakening, focus: &'static Property) -> Setup {
+        let remove_dead = self.remove_dead && dead::is_sound_for(Some(weakening));
+        Setup { weakening: Some(weakening), focus: Some(focus), remove_dead, ..self }
     }
 
     /// Returns the properties to check.
@@ -143,8 +143,8 @@ impl RaftModel {
             None => actor(id).reporting_growth(),
         });
         let inner = ActorModel::new((), ()).actors(actors).init_network(network).lossy_network(lossy);
-        let meters = Arc::new(Counters::new(setup.witnesses.len()));
-        RaftModel { inner, limits: budgets::limits(&setup.bounds).into(), setup: setup.into(), meters }
+        let counters = Arc::new(Counters::new(setup.witnesses.len()));
+        RaftModel { inner, limits: budgets::limits(&setup.bounds).into(), setup: setup.into(), counters }
     }
 
     /// Returns the setup of this model.
@@ -154,7 +154,7 @@ impl RaftModel {
 
     /// Returns the counters of the search.
     pub fn counters(&self) -> &Arc<Counters> {
-        &self.meters
+        &self.counters
     }
 
     /// Returns the only initial state.
@@ -229,11 +229,11 @@ impl RaftModel {
             // stateright's simulation starts new random walks until it discovers something. To stop it, report a
             // discovery. The counters still show that no property was violated.
             let is_random_walk = self.setup.only_changes && self.setup.first_only;
-            return !(is_random_walk && self.meters.is_stopped());
+            return !(is_random_walk && self.counters.is_stopped());
         }
-        let first = self.meters.note_violation(AT, world.depth);
+        let first = self.counters.note_violation(AT, world.depth);
         if self.setup.first_only {
-            self.meters.stop();
+            self.counters.stop();
         }
         !first && self.setup.first_only
     }
@@ -249,28 +249,28 @@ impl Model for RaftModel {
 
     fn actions(&self, world: &World, actions: &mut Vec<Action>) {
         // End a stopped search by offering no more actions. The counters record that it is incomplete.
-        if self.meters.is_stopped() {
+        if self.counters.is_stopped() {
             return;
         }
-        self.meters.note_expanded();
+        self.counters.note_expanded();
         self.inner.actions(&world.inner, actions);
         actions.retain(|action| self.affords(world, action));
         if self.setup.only_changes {
             actions.retain(|action| self.next(world, action.clone()).is_some_and(|next| next != *world));
         }
         for action in actions.iter() {
-            self.meters.note_enabled(Kind::of(action));
+            self.counters.note_enabled(Kind::of(action));
         }
     }
 
     fn next_state(&self, world: &World, action: Action) -> Option<World> {
         let kind = Kind::of(&action);
         let next = self.next(world, action)?;
-        self.meters.note_taken(kind, next.depth);
+        self.counters.note_taken(kind, next.depth);
         let (before, after) = (&world.inner.actor_states, &next.inner.actor_states);
         for (at, witness) in self.setup.witnesses.iter().enumerate() {
-            if !self.meters.is_seen(at) && witness.is_seen_in(before, after) {
-                self.meters.note_seen(at, next.depth);
+            if !self.counters.is_seen(at) && witness.is_seen_in(before, after) {
+                self.counters.note_seen(at, next.depth);
             }
         }
         Some(next)

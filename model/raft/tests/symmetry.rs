@@ -12,10 +12,11 @@ use raftlab_core::{
     Answer, Body, Command, Config, Durable, Effects, Index, Input, LogId, Message, Names, NodeId, Raft,
     Round, Rule, Term, Time, Timer,
 };
+use raftlab_explorer::Permutation;
 use raftlab_model::{
     Bounds, Event, HostBug, NO_GROWTH, NO_PANIC, PROPERTIES, Property, RaftModel, Renaming, SESSIONS, Seen,
     Server, ServerActor, Setup, StepOutput, WITNESSES, Weakening, Witness, World, actor_id,
-    dead_is_sound_for, is_dead, node, symmetry_is_sound_for,
+    dead_is_sound_for, is_dead, node,
 };
 
 use crate::share::{Share, long_test};
@@ -43,7 +44,7 @@ impl Audit {
         let is_initial = |id| initial_voters.contains(id);
         let keeps_initial_members =
             |renaming: &Renaming| ids.iter().all(|id| is_initial(*id) == is_initial(renaming.node(*id)));
-        let renamings = Renaming::all(&actors).into_iter().filter(keeps_initial_members).collect();
+        let renamings = all_renamings(&actors).into_iter().filter(keeps_initial_members).collect();
         let model = RaftModel::new(setup);
         Audit {
             model,
@@ -112,7 +113,7 @@ impl Audit {
         let is_equal = armed == other_armed && actor.faults(server) == other.faults(&renamed);
         expect(is_equal, || format!("different events can happen to {} and {}", renamed.raft, server.raft))?;
         for (event, (after, done)) in steps {
-            let same = renaming.event(event);
+            let same = renamed_event(renaming, event);
             let (other_after, other_done) = other.react(&renamed, &same);
             let expected = (self.rename)(renaming, after);
             expect(other_after == expected, || {
@@ -278,7 +279,7 @@ fn effects_in_all_roles(names: &Renaming, config: Config) -> Vec<Effects> {
 #[test]
 fn all_parts_of_effects_are_renamed() {
     let Setup { bounds, .. } = setup(WITHOUT_DEAD_MESSAGES[0]);
-    let renamings = Renaming::all(&actors(&setup(WITHOUT_DEAD_MESSAGES[0])));
+    let renamings = all_renamings(&actors(&setup(WITHOUT_DEAD_MESSAGES[0])));
     let effects =
         |renaming: &Renaming| effects_in_all_roles(renaming, bounds.config(renaming.node(NodeId(1)), None));
     let parts = |mut effects: Effects| (by_receiver(effects.take_at_once()), effects);
@@ -371,7 +372,7 @@ fn weakenings() -> impl Iterator<Item = Weakening> {
 /// properties are not checked.
 fn audit_weakened(share: Share, focus: Option<&'static Property>) -> BTreeSet<&'static str> {
     let mut violated = BTreeSet::new();
-    for weakening in share.of(weakenings().map(Some).filter(|weakening| symmetry_is_sound_for(*weakening))) {
+    for weakening in share.of(weakenings().map(Some)) {
         for bounds in WEAKENED {
             let remove_dead = dead_is_sound_for(weakening);
             let mut audit = Audit::new(Setup { weakening, focus, remove_dead, ..setup(bounds) });
@@ -433,7 +434,7 @@ const ORBITS: &[(&str, usize, usize)] = &[
 /// Returns the numbers of states and orbits. Fails if a state of an orbit was not reached, or if the states of one
 /// orbit differ in their verdicts or successors.
 fn orbits(setup: Setup, limit: usize) -> Result<(usize, usize), String> {
-    let renamings = Renaming::all(&actors(&setup));
+    let renamings = all_renamings(&actors(&setup));
     let weakening = setup.weakening;
     let model = RaftModel::new(setup);
     let mut seen = HashSet::from([digest(&model.initial())]);
@@ -561,4 +562,21 @@ fn the_audit_detects_a_server_that_differs() {
     let mut audit = Audit::new(sound);
     audit.actors[0] = actors(&faulty).swap_remove(0);
     assert!(audit.search(usize::MAX).is_err(), "n1 loses its votes, but the audit accepts it");
+}
+
+/// Returns all n! renamings of these servers. The first one changes nothing.
+fn all_renamings(servers: &[ServerActor]) -> Vec<Renaming> {
+    let all = Permutation::all_of(0..servers.len(), servers.len());
+    all.iter().map(|by| Renaming::of(servers, by.places())).collect()
+}
+
+/// Returns the event that happens to the renamed server when `event` happens to the original.
+fn renamed_event(renaming: &Renaming, event: &Event) -> Event {
+    match event {
+        Event::Deliver { from, message } => {
+            Event::Deliver { from: renaming.node(*from), message: renaming.message(message) }
+        }
+        Event::Tick(tick) => Event::Tick(renaming.tick(*tick)),
+        Event::Fault(fault) => Event::Fault(*fault),
+    }
 }

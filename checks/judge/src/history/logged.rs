@@ -2,7 +2,7 @@
 //!
 //! Any program can write to a running cluster, and a read of such a write must not look like a violation. A log does not
 //! name the client, so the writes of each value to each key are counted. If the log has no more of them than the history
-//! has acknowledged, all are the history's own. Otherwise all of them are added. An acknowledged write may then appear
+//! has acknowledged, all are the history's operation. Otherwise all of them are added. An acknowledged write may then appear
 //! twice, which is harmless: both copies can take effect at the same moment.
 
 use std::collections::BTreeMap;
@@ -48,15 +48,18 @@ impl History {
         for write in log {
             *surplus.entry(write.signature()).or_default() += 1;
         }
-        let is_counted =
-            |own: &&Operation| own.is_done() || (own.outcome == Outcome::Failed && is_unique(own));
-        for own in self.operations.iter().filter(is_counted).filter_map(signature) {
-            *surplus.entry(own).or_default() -= 1;
+        let is_counted = |operation: &&Operation| {
+            operation.is_done() || (operation.outcome == Outcome::Failed && is_unique(operation))
+        };
+        for counted in self.operations.iter().filter(is_counted).filter_map(signature) {
+            *surplus.entry(counted).or_default() -= 1;
         }
         surplus.retain(|_, count| *count > 0);
-        let client = self.operations.iter().map(|own| own.client.saturating_add(1)).max().unwrap_or(0);
-        let added =
-            log.iter().filter(|own| own.has_effect != Some(false) && surplus.contains_key(&own.signature()));
+        let client =
+            self.operations.iter().map(|operation| operation.client.saturating_add(1)).max().unwrap_or(0);
+        let added = log
+            .iter()
+            .filter(|write| write.has_effect != Some(false) && surplus.contains_key(&write.signature()));
         let added = added.map(|write| {
             let action = write.value.clone().map_or(Action::Delete, Action::Put);
             let outcome = if write.has_effect.is_some() { Outcome::Done } else { Outcome::Unknown };
@@ -64,10 +67,11 @@ impl History {
         });
         let added: Vec<_> = added.collect();
         // A write with an unknown outcome is among the added ones if it took effect. It must not take effect twice.
-        let is_replaced = |own: &Operation| {
-            own.outcome == Outcome::Unknown && signature(own).is_some_and(|own| surplus.contains_key(&own))
+        let is_replaced = |operation: &Operation| {
+            operation.outcome == Outcome::Unknown
+                && signature(operation).is_some_and(|written| surplus.contains_key(&written))
         };
-        let kept = self.operations.iter().filter(|own| !is_replaced(own));
+        let kept = self.operations.iter().filter(|operation| !is_replaced(operation));
         self.operations = kept.chain(&added).cloned().collect();
         added
     }

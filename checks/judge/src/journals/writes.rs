@@ -39,7 +39,7 @@ impl Writes {
         let text = |bytes: &Bytes| String::from_utf8_lossy(&bytes.0).into_owned();
         let key = text(operation.key());
         if !self.keys.contains(&key)
-            || request.is_some_and(|own| !self.executed.insert((own.session, own.sequence)))
+            || request.is_some_and(|sent| !self.executed.insert((sent.session, sent.sequence)))
         {
             return;
         }

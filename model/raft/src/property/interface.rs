@@ -9,10 +9,10 @@ use raftlab_core::{
     Answer, AppendResult, Body, Change, Effects, Entry, Index, Input, LeaseState, LogId, Membership, Message,
     NodeId, Payload, Raft, ReadAt, ReadId, Refusal, Role, Round, Span, Standing, Term, Time, Timer, Voters,
 };
+use raftlab_explorer::{catch_panic, panic_message};
 
 use super::membership::members_below;
 use super::{Check, PROPERTIES, Property, Verdict};
-use crate::panics::{catch_panic, panic_message};
 use crate::server::{Observed, StepViolation};
 
 /// One step of the core, as its host sees it.
@@ -365,7 +365,7 @@ fn answers_truly(step: &CoreStep) -> Verdict {
         }
         (Input::Propose(command), Some(Answer::Proposed(id))) => {
             raft.log().contains(id)
-                && matches!(payload(id.index), Some(Payload::Command(own)) if own == command)
+                && matches!(payload(id.index), Some(Payload::Command(logged)) if logged == command)
         }
         (Input::Reconfigure(_), Some(Answer::Proposed(id))) => {
             raft.log().contains(id)

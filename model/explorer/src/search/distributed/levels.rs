@@ -7,6 +7,7 @@ use std::fs;
 use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
+use std::time::Instant;
 
 use super::link::Link;
 use super::message::Status;
@@ -189,6 +190,8 @@ impl<const W: usize> Search<'_, W> {
         self.agree(member, status)?;
         let mut old = saved(&directory)?.into_iter().rev().skip(KEPT);
         let deleted = old.try_for_each(|round| fs::remove_dir_all(of_round(&directory, round)));
+        // Waiting for the others is part of saving. Otherwise a slow disk would leave no time to search.
+        self.last_checkpoint = Instant::now();
         deleted.map_err(|error| Error::checkpoint(&directory, error))
     }
 

@@ -1,28 +1,7 @@
-//! The requests of a run's clients and the responses they got: `history.jsonl`, the input of [`linearizable`].
+//! The requests of a run's clients and the responses they got: the input of [`linearizable`].
 //!
-//! The first line names the format, each further line is an operation, and the last line holds the number of
-//! operations. Without that last line, a truncated file would look like a short one.
-//!
-//! ```text
-//! {"schema":"raftlab-history/1","seed":7}
-//! {"client":1,"key":"k","op":"put","argument":"a","start_us":10,"end_us":25,"outcome":"done"}
-//! {"client":2,"key":"k","op":"get","start_us":12,"end_us":20,"outcome":"done","value":"a"}
-//! {"client":2,"key":"k","op":"cas","expected":"a","argument":null,"start_us":31,"end_us":40,"outcome":"done","swapped":true}
-//! {"client":1,"key":"k","op":"cas","expected":"a","argument":"b","start_us":41,"end_us":52,"outcome":"done","swapped":false,"value":null}
-//! {"client":1,"key":"k","op":"delete","start_us":60,"end_us":null,"outcome":"unknown","reason":"no reply in time"}
-//! {"operations":5}
-//! ```
-//!
-//! | field | meaning |
-//! |---|---|
-//! | `client` | number of the client; it has one request at a time, until the response or its timeout |
-//! | `op`, `key`, `argument` | the request: `put`, `get`, `cas` or `delete`; `null` means no value |
-//! | `expected` | for `cas`: the value that must be present; `null` means no value |
-//! | `start_us`, `end_us` | microseconds on one clock for all clients: before the request was sent, after the response arrived; `null` without a response |
-//! | `outcome` | `done`; `failed`: it did not take effect and never will; `unknown`: it may take effect at any later time, or never |
-//! | `swapped` | for a completed `cas`: whether it replaced the value |
-//! | `value` | for a completed `get`, and for a `cas` that did not swap: the value found; `null` means no value |
-//! | `reason` | why it failed, or why the outcome is unknown, in words; optional |
+//! Each client has one request at a time, until the response or its timeout. All clients read one clock: before they
+//! send a request, and after the response arrives.
 //!
 //! All keys start without a value. Record every request that was *sent*, whatever became of it: if a write is missing
 //! here, a read of its value looks like a read of something that was never written. [`History::complete`] adds the
@@ -30,24 +9,13 @@
 //!
 //! [`linearizable`]: crate::linearizable
 
-mod error;
-mod line;
 mod logged;
-mod read;
 mod report;
-mod write;
-
-use std::collections::BTreeMap;
 
 pub use raftlab_node::operation::{Action, Operation, Outcome};
 
-pub use self::error::HistoryError;
 pub use self::logged::LoggedWrite;
 pub use self::report::{HistoryReport, OtherClients, judge};
-pub use self::write::Writer;
-
-/// Name and version of the format.
-pub const SCHEMA: &str = "raftlab-history/1";
 
 /// All operations of a run. At least one is done, each outcome fits its request, and none ends before it starts.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,8 +23,19 @@ pub struct History {
     operations: Vec<Operation>,
 }
 
-/// Metadata of a run, such as its seed, by field name. Stored in the first line of a history file.
-pub type About = BTreeMap<String, serde_json::Value>;
+/// The reason why a history cannot be judged.
+#[derive(Debug, thiserror::Error)]
+pub enum HistoryError {
+    /// The operation at this position, counted from 1, is impossible for this reason.
+    #[error("operation {0}: {1}")]
+    Invalid(usize, String),
+    /// The history has no operations.
+    #[error("the history is empty: it proves nothing")]
+    Empty,
+    /// None of these operations completed: each one failed, or its outcome is unknown.
+    #[error("none of its {} operations is done: the history proves nothing", .0.len())]
+    NothingDone(Vec<Operation>),
+}
 
 impl History {
     /// Creates a history from operations in any order.
@@ -67,7 +46,7 @@ impl History {
     /// history shows nothing.
     pub fn new(operations: Vec<Operation>) -> Result<History, HistoryError> {
         for (at, operation) in operations.iter().enumerate() {
-            check(operation).map_err(|reason| HistoryError::new(at + 1, reason))?;
+            check(operation).map_err(|reason| HistoryError::Invalid(at + 1, reason))?;
         }
         if operations.is_empty() {
             return Err(HistoryError::Empty);

@@ -8,7 +8,7 @@
 //! | module | evidence | question |
 //! |---|---|---|
 //! | [`journals`] | every input of every server | did each server do what the core does, and do the model's properties hold? |
-//! | [`linearizable`] | every request of every client, read by [`history`] | could one correct key-value store have given these answers? |
+//! | [`linearizable`] | every request of every client: the [`history`] | could one correct key-value store have given these answers? |
 //!
 //! **Example.** n3's disk loses its vote in term 1, and n3 then votes for a second candidate. The journals show it:
 //! "one vote per term" is violated when n3 restarts. If the second leader then answers a read with stale data, the

@@ -2,8 +2,8 @@
 //! histories.
 
 mod brute;
-mod files;
 mod generate;
+mod invalid;
 mod logged;
 mod long;
 mod random;

@@ -1,9 +1,25 @@
-//! The README and `checks/PROPERTIES.md` match the program.
+//! The README, the guides and `checks/PROPERTIES.md` match the program.
 
 use std::fs;
 use std::path::PathBuf;
 
 use crate::repository;
+
+/// Documents whose console blocks and links are checked.
+const DOCUMENTS: [&str; 8] = [
+    "README.md",
+    "ARCHITECTURE.md",
+    "CONTRIBUTING.md",
+    "impl/README.md",
+    "model/README.md",
+    "checks/README.md",
+    "checks/PROPERTIES.md",
+    "checks/bench/README.md",
+];
+
+fn read(document: &str) -> String {
+    fs::read_to_string(repository().join(document)).expect("the document can be read")
+}
 
 /// Returns the console blocks: a command, and its output.
 fn blocks(readme: &str) -> Vec<(String, String)> {
@@ -33,8 +49,7 @@ fn without_measurements(text: &str) -> Vec<String> {
 
 #[test]
 fn console_blocks_match_the_output() {
-    let readme = fs::read_to_string(repository().join("README.md")).expect("the README can be read");
-    let blocks = blocks(&readme);
+    let blocks = blocks(&DOCUMENTS.map(read).concat());
     assert!(blocks.len() >= 3);
     for (command, shown) in blocks {
         let args = command.strip_prefix("check ").expect("a block shows check").split(' ');
@@ -52,7 +67,7 @@ fn console_blocks_match_the_output() {
     }
 }
 
-/// The picture in the README is drawn from its trace.
+/// The picture in `model/README.md` is drawn from its trace.
 #[test]
 fn the_picture_matches_its_trace() {
     let mut run = crate::check();
@@ -66,22 +81,29 @@ fn the_picture_matches_its_trace() {
     );
 }
 
-/// All links in the README lead to existing files and headings.
 #[test]
 fn all_links_work() {
-    let readme = fs::read_to_string(repository().join("README.md")).expect("the README can be read");
-    let links = readme.split("](").skip(1).filter_map(|rest| rest.split(')').next());
+    for document in DOCUMENTS {
+        check_links(document);
+    }
+}
+
+/// Checks that all links in a document lead to existing files and headings.
+fn check_links(document: &str) {
+    let (page, here) = (read(document), repository().join(document));
+    let links = page.split("](").skip(1).filter_map(|rest| rest.split(')').next());
     for link in links.filter(|link| !link.starts_with("http")) {
         let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
-        let text = fs::read_to_string(repository().join(file));
-        assert!(repository().join(file).exists(), "{link}");
+        let path = if file.is_empty() { here.clone() } else { here.with_file_name(file) };
+        let text = fs::read_to_string(&path);
+        assert!(path.exists(), "{document}: {link}");
         // An anchor is the text of a heading, in lower case and with dashes.
         let anchor_of = |line: &str| {
             line.trim_start_matches('#').trim().to_lowercase().replace(' ', "-").replace(',', "")
         };
         let has_heading =
             |text: &str| text.lines().any(|line| line.starts_with('#') && anchor_of(line) == anchor);
-        assert!(anchor.is_empty() || text.is_ok_and(|text| has_heading(&text)), "{link}");
+        assert!(anchor.is_empty() || text.is_ok_and(|text| has_heading(&text)), "{document}: {link}");
     }
 }
 

@@ -122,8 +122,8 @@ fn the_table_of_weakenings_is_complete_and_correct(share: Share) {
         tried - detected,
         all - tried
     );
-    let readme = read(&checks_dir().join("../README.md")).split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(readme.contains(&sentence), "the README does not contain: {sentence}");
+    let readme = read(&checks_dir().join("README.md")).split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(readme.contains(&sentence), "checks/README.md does not contain: {sentence}");
     for rule in share.of([
         "commit-own-term",
         "pre-vote-first",

@@ -1,4 +1,4 @@
-//! Every line of the scenario language runs on real processes, and so do the README's commands for a live cluster.
+//! Every line of the scenario language runs on real processes, and so do the guides' commands for a live cluster.
 
 use std::process::Command as Process;
 
@@ -58,11 +58,12 @@ fn a_power_cut_loses_an_unsynced_write_and_a_kill_does_not() {
     }
 }
 
-/// Returns the block of shell commands in the README that contains `text`.
+/// Returns the block of shell commands in the guides that contains `text`.
 fn readme_block(text: &str) -> &'static str {
-    let blocks = include_str!("../../../../README.md").split("```sh\n").skip(1);
+    let guides = concat!(include_str!("../../../README.md"), include_str!("../../../../impl/README.md"));
+    let blocks = guides.split("```sh\n").skip(1);
     let mut blocks = blocks.filter_map(|rest| rest.split("```").next());
-    blocks.find(|block| block.contains(text)).expect("the README has the block")
+    blocks.find(|block| block.contains(text)).expect("a guide has the block")
 }
 
 /// Runs shell commands beside a cluster. All of them must succeed.

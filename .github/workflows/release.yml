@@ -1,0 +1,53 @@
+# Builds the three programs for Linux and macOS, and attaches the archives to a draft release of the tag.
+name: Release
+on:
+  push:
+    tags: ["v*"]
+  workflow_dispatch:
+permissions:
+  contents: read
+jobs:
+  build:
+    strategy:
+      matrix:
+        include:
+          - { os: ubuntu-22.04, target: x86_64-unknown-linux-gnu }
+          - { os: ubuntu-22.04-arm, target: aarch64-unknown-linux-gnu }
+          - { os: macos-latest, target: aarch64-apple-darwin }
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      # One at a time: built together, the server would get the feature that disables rules.
+      - run: for path in checks/check checks/lab impl/server; do cargo install --locked --path "$path" --root dist --target-dir target; done
+      - name: Try the programs outside the checkout
+        run: |
+          PATH="$PWD/dist/bin:$PATH" && cd "$RUNNER_TEMP"
+          check run election
+          raftlab run truncated
+          raftlab-server --version
+      - name: Pack
+        env:
+          TARGET: ${{ matrix.target }}
+        run: |
+          name="raftlab-${GITHUB_REF_NAME//\//-}-$TARGET"
+          mkdir "$name" && cp dist/bin/* README.md CHANGELOG.md LICENSE "$name"
+          tar czf "$name.tar.gz" "$name"
+          shasum -a 256 "$name.tar.gz" >"$name.tar.gz.sha256"
+      - uses: actions/upload-artifact@v4
+        with:
+          name: ${{ matrix.target }}
+          path: raftlab-*.tar.gz*
+  publish:
+    if: github.ref_type == 'tag'
+    needs: build
+    runs-on: ubuntu-latest
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          merge-multiple: true
+      - run: gh release create "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --draft --generate-notes raftlab-*
+        env:
+          GH_TOKEN: ${{ github.token }}

@@ -183,12 +183,13 @@ impl<S: System> Processes<S> {
             .into_owned()
     }
 
-    /// Returns the error with which a server ended, or else the last line of its log.
+    /// Returns the last line of a server's log. If raftlab's own server has failed, that is its error.
     fn last_words(&self, name: NodeId) -> String {
         let log = self.log(name);
-        let error = log.lines().rev().find_map(|line| line.strip_prefix("error: "));
-        let last = error.or_else(|| log.lines().rev().find(|line| !line.trim().is_empty()));
-        last.map_or_else(|| format!("{name}.log is empty"), String::from)
+        let Some(last) = log.lines().rfind(|line| !line.trim().is_empty()) else {
+            return format!("{name}.log is empty");
+        };
+        Event::from_log_line(last).map_or_else(|| last.to_string(), |event| event.to_string())
     }
 }
 
@@ -480,7 +481,10 @@ impl<S: System> Backend for Processes<S> {
     }
 
     fn cannot_measure(&self) -> Option<String> {
-        S::cannot_measure(self)
+        let (system, flags) = (self.system.version()?, self.flags.lock());
+        let (_, mode) = etcd::pairs(&flags).into_iter().rfind(|(flag, _)| *flag == "--read-mode")?;
+        (mode != "index")
+            .then(|| format!("{system} has no --read-mode {mode}: its reads always ask a majority"))
     }
 
     fn sleep(&self, time: Duration) -> Pending<'_, ()> {

@@ -88,7 +88,7 @@ pub enum EventKind {
         /// Place and message of the panic, for people.
         message: String,
     },
-    /// A simulated process ended because of an error. A real process has an exit code instead.
+    /// The process ends because of an error. A real one logs this only for a supervisor (`--until-stdin-closes`).
     Ended {
         /// Error message, for people.
         error: String,

@@ -50,6 +50,11 @@ pub fn main(arguments: impl IntoIterator<Item = std::ffi::OsString>) -> ExitCode
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
             eprintln!("error: {}", raftlab_units::untrusted::printable(&failure.message));
+            if flags.until_stdin_closes {
+                // The program that supervises this one reads events.
+                let error = failure.message.lines().next().unwrap_or_default().to_string();
+                log_event(flags.name, Term(0), EventKind::Ended { error });
+            }
             ExitCode::from(failure.exit)
         }
     }

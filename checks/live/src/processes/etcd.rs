@@ -212,7 +212,7 @@ impl System for Etcd {
         let is_known = |name: &String| name == flags::CATCH_UP || help.contains(&format!("--{name} "));
         if let Some(name) = settings.keys().find(|name| !is_known(name)) {
             return Err(Failure::usage(format!(
-                "`--{name}` is neither a flag of `lab node` nor of {version}"
+                "`--{name}` is neither a flag of `raftlab-server` nor of {version}"
             )));
         }
         for note in notes {
@@ -313,11 +313,6 @@ impl System for Etcd {
             logs.insert(server.to_string(), writes);
         }
         Ok(Journals::Disks(logs))
-    }
-
-    fn cannot_measure(processes: &Processes<Etcd>) -> Option<String> {
-        let (_, notes) = flags::translate(&processes.flags.lock());
-        notes.into_iter().find(|note| note.starts_with("--read-mode"))
     }
 
     fn client(endpoints: &[SocketAddr], options: Options) -> Result<EtcdClient, Failure> {

@@ -127,11 +127,6 @@ impl System for Hashicorp {
         disk_logs(&processes.dir.join(JOURNALS)).map(Journals::Disks)
     }
 
-    fn cannot_measure(processes: &Processes<Hashicorp>) -> Option<String> {
-        let (_, notes) = translate(&processes.flags.lock()).ok()?;
-        notes.into_iter().find(|note| note.starts_with("--read-mode"))
-    }
-
     fn client(endpoints: &[SocketAddr], options: Options) -> Result<Client, Failure> {
         Client::new(endpoints, options).map_err(|error| Failure::internal(error.to_string()))
     }
@@ -157,7 +152,7 @@ fn why_flag_unsupported(flags: &[String]) -> Option<String> {
     })
 }
 
-/// Translates flags of `lab node` for the Go server. Also returns a note on each that has another effect, or none.
+/// Translates flags of `raftlab-server` for the Go server. Also returns a note on each that has another effect, or none.
 fn translate(flags: &[String]) -> Result<(Vec<String>, Vec<String>), Failure> {
     let (mut arguments, mut notes) = (Vec::new(), Vec::new());
     for (flag, value) in pairs(flags) {

@@ -103,11 +103,6 @@ pub trait System: fmt::Debug + Send + Sync + Sized + 'static {
     /// Records the events of a server until the run ends.
     fn follow(processes: Processes<Self>, name: NodeId) -> impl Future<Output = ()> + Send;
 
-    /// Returns the reason if a measurement of throughput and latency would be meaningless with the current flags.
-    fn cannot_measure(_: &Processes<Self>) -> Option<String> {
-        None
-    }
-
     /// Creates a client that knows these servers.
     ///
     /// # Errors

@@ -149,6 +149,7 @@ pub fn log_event(server: NodeId, term: Term, kind: EventKind) -> Event {
     let event = Event { unix_us: unix_micros(), server: server.to_string(), term: term.0, kind };
     match event.kind {
         EventKind::Panicked { .. } => tracing::error!(event = %event.json(), "a thread panicked"),
+        EventKind::Ended { .. } => tracing::error!(event = %event.json(), "the server exits"),
         EventKind::Fault { .. } => tracing::warn!(event = %event.json(), "{event}"),
         _ => tracing::info!(event = %event.json(), "{event}"),
     }

@@ -1,4 +1,4 @@
-//! Translates the flags of `lab node` to etcd's settings.
+//! Translates the flags of `raftlab-server` to etcd's settings.
 
 use std::collections::BTreeMap;
 
@@ -32,7 +32,7 @@ pub fn pairs(flags: &[String]) -> Vec<(&str, &str)> {
 
 /// Returns the settings of etcd's configuration file, and a note about each flag that has another effect, or none.
 ///
-/// Flags that `lab node` does not have are passed on: they are etcd's own.
+/// Flags that `raftlab-server` does not have are passed on: they are etcd's own.
 pub fn translate(flags: &[String]) -> (BTreeMap<String, Value>, Vec<String>) {
     let (mut settings, mut notes) = (BTreeMap::new(), Vec::new());
     for (flag, value) in pairs(flags) {

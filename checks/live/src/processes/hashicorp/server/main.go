@@ -1,6 +1,6 @@
 // A key-value server on hashicorp/raft, with the HTTP API of raftlab's own servers (impl/node/src/api.rs).
 //
-// `lab run SCENARIO --on hashicorp` builds and starts it. To build it with the newest hashicorp/raft instead of Debian's,
+// `raftlab run SCENARIO --on hashicorp` builds and starts it. To build it with the newest hashicorp/raft instead of Debian's,
 // run `go build -mod=mod -o kv .` in this directory, and choose it with `--set hashicorp=PATH`.
 package main
 

@@ -1,4 +1,4 @@
-# Prometheus alerts for the causes that `lab diagnose` names, from the metrics of hashicorp/raft. Times are in milliseconds.
+# Prometheus alerts for the causes that `raftlab diagnose` names, from the metrics of hashicorp/raft. Times are in milliseconds.
 groups:
   - name: raft-causes
     rules:

@@ -1,5 +1,5 @@
-# Prometheus alerts for the causes that `lab diagnose` names, from etcd's metrics.
-# An alert tells that something is wrong and what it looks like; `lab diagnose` weighs the evidence.
+# Prometheus alerts for the causes that `raftlab diagnose` names, from etcd's metrics.
+# An alert tells that something is wrong and what it looks like; `raftlab diagnose` weighs the evidence.
 groups:
   - name: raft-causes
     rules:

@@ -19,7 +19,7 @@ use crate::symptoms::{Symptom, symptoms};
 pub struct Diagnosis {
     /// The system that the diagnosis is about.
     pub system: System,
-    /// Whether there is an impact, and whether a cause is named.
+    /// State of the cluster: healthy, or with an impact that is explained or not.
     pub health: Health,
     /// The result in one line: the named causes, or that there are none.
     pub conclusion: String,

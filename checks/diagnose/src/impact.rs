@@ -50,10 +50,11 @@ impl Impact {
                 Reason::Removed => "was removed",
             };
             let (from, to) = (facts.leader(&change.from), facts.leader(&change.to));
-            let (time, gap) = (facts.time(change.gap.from_us), duration(change.gap.us()));
+            // The old leader may not know yet that it has a successor: then both times are the same.
+            let (lost, elected) = (facts.time(change.gap.from_us), facts.time(change.gap.until_us));
             self.add(
                 change.reason == Reason::Lost,
-                format!("{from} {how} at {time}; {to} was elected {gap} later"),
+                format!("{from} {how} at {lost}; {to} was elected at {elected}"),
             );
         }
         if facts.leaderships.is_empty() && facts.leaderless == [facts.span] {

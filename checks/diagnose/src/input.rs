@@ -57,9 +57,9 @@ pub enum Terms {
     /// The servers report them.
     #[default]
     Reported,
-    /// They are taken from the logs.
+    /// The logs have them.
     Logged,
-    /// They are not known. Each new leadership gets the next number as its term.
+    /// No source has them. Each new leadership gets the next number as its term.
     Counted,
 }
 
@@ -194,10 +194,10 @@ fn samples(at_us: u64, file_name: &str, text: &str) -> Result<Vec<Sample>, Strin
     let sample = |(instance, page): (Option<&str>, Page<'_>)| {
         let mut sample = Sample::of_page(at_us, instance.unwrap_or(file_name), page)?;
         // A page does not state its server's name, but that is the only voter that is not a peer.
-        let others: Vec<_> =
-            sample.voters.iter().flatten().filter(|name| sample.peer(name).is_none()).collect();
+        let others: Vec<String> =
+            sample.voters.iter().flatten().filter(|name| sample.peer(name).is_none()).cloned().collect();
         if let ([name], None) = (others.as_slice(), instance) {
-            sample.server = (*name).clone();
+            sample.server.clone_from(name);
         }
         Some(sample)
     };

@@ -66,8 +66,9 @@ fn thresholds(facts: &Facts) -> Vec<String> {
 }
 
 fn terms(facts: &Facts, server: &Server) -> Option<String> {
-    let terms = server.answers().filter_map(|sample| sample.term).filter(|_| facts.terms != Terms::Counted);
-    Some(format!("{} to {}", terms.clone().next()?, terms.last()?))
+    let mut terms =
+        server.answers().filter_map(|sample| sample.term).filter(|_| facts.terms != Terms::Counted);
+    Some(format!("{} to {}", terms.clone().next()?, terms.next_back()?))
 }
 
 fn fsync(_: &Facts, Server { disk, .. }: &Server) -> Option<String> {

@@ -174,6 +174,19 @@ fn a_healthy_cluster() {
 }
 
 #[test]
+fn a_diagnosis_does_not_use_the_injected_faults() {
+    for scenario in ["slow-disk", "bypassed", "election"] {
+        let dir = run(scenario, 4, &[]);
+        let mut monitoring = raftlab_live::directory::load(&dir).unwrap().monitoring;
+        monitoring
+            .events
+            .retain(|line| !matches!(line.event.kind, raftlab_node::event::EventKind::Fault { .. }));
+        let blind = Diagnosis::of(raftlab_diagnose::Input::recorded(monitoring).unwrap().with_logs(&dir));
+        assert_eq!(diagnose(&dir).to_string(), blind.to_string());
+    }
+}
+
+#[test]
 fn every_cause_has_an_existing_scenario() {
     for cause in CAUSES {
         if let Some(scenario) = cause.scenario {

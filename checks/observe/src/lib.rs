@@ -1,4 +1,4 @@
-//! What monitoring sees of a cluster: samples of its metrics, the events in its logs, and the throughput of its clients.
+//! A cluster as monitoring sees it: samples of its metrics, the events in its logs, and the throughput of its clients.
 //!
 //! The record of a run contains a [`Monitoring`], and a diagnosis is made from nothing else. This crate has no files,
 //! threads or clock.

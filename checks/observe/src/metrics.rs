@@ -118,15 +118,6 @@ pub fn values<'a>(page: &'a str, name: &'a str) -> impl Iterator<Item = (Labels<
     lines.filter(move |line| line.name == name).map(|line| (line.labels, line.value))
 }
 
-/// Returns whether a raftlab server has counted an event of this kind since its start: `truncated` or `restored`.
-pub fn reports(page: &str, kind: &str) -> bool {
-    let name = match kind {
-        "truncated" => "raftlab_entries_truncated_total",
-        _ => "raftlab_snapshot_installed_total",
-    };
-    values(page, name).any(|(_, count)| count > 0.0)
-}
-
 /// Returns how often each fault has fired.
 pub fn fired(page: &str) -> Vec<FaultCount> {
     let fault = |(labels, fired): (Labels<'_>, f64)| {

@@ -47,12 +47,8 @@ pub struct Timeline {
     pub server: String,
     /// Its states, without a gap.
     pub intervals: Vec<RoleInterval>,
-    /// Times at which its process ended, in microseconds on the monotonic clock.
-    pub ends: Vec<u64>,
     /// Times at which it was restarted, in microseconds on the monotonic clock.
     pub starts: Vec<u64>,
-    /// Intervals in which it ran, but left at least two requests in a row unanswered.
-    pub silences: Vec<Span>,
 }
 
 /// A server's leadership of one term.
@@ -75,19 +71,24 @@ pub enum Observation<'a> {
     Started(u64),
     /// Contact was lost at this time: nothing is known from here on, until the next event or sample.
     Lost(u64),
-    /// The server reported an event.
-    Event(&'a EventLine),
-    /// The server took this role in this term at this time, according to its log.
+    /// The server took this role in this term at this time, according to an event or its log.
     Role(u64, Role, u64),
     /// Result of a status request. The server may not have answered.
     Sample(&'a Sample),
 }
 
 impl Observation<'_> {
+    /// Returns the change of role that an event reports, if it is one.
+    pub fn of_event(line: &EventLine) -> Option<Self> {
+        Some(Observation::Role(line.at_us, line.role()?, line.event.term))
+    }
+
     fn at_us(&self) -> u64 {
         match self {
-            Observation::Ended(at_us) | Observation::Started(at_us) | Observation::Lost(at_us) => *at_us,
-            Observation::Role(at_us, ..) | Observation::Event(EventLine { at_us, .. }) => *at_us,
+            Observation::Ended(at_us)
+            | Observation::Started(at_us)
+            | Observation::Lost(at_us)
+            | Observation::Role(at_us, ..) => *at_us,
             Observation::Sample(sample) => sample.at_us,
         }
     }
@@ -112,7 +113,7 @@ pub fn leaderships(timelines: &[Timeline]) -> Vec<Leadership> {
 
 /// Returns the leader at a moment. If there are two, the one of the higher term.
 pub fn leader_at(leaderships: &[Leadership], at_us: u64) -> Option<&Leadership> {
-    leaderships.iter().filter(|own| own.span.covers(at_us)).max_by_key(|own| own.term)
+    leaderships.iter().filter(|led| led.span.covers(at_us)).max_by_key(|led| led.term)
 }
 
 /// Returns the intervals without a leader, from the first leader on.
@@ -120,9 +121,7 @@ pub fn leaderless(leaderships: &[Leadership], end_us: u64) -> Vec<Span> {
     let mut gaps = Vec::new();
     let Some(first) = leaderships.first() else { return gaps };
     let mut led_until = first.span.until_us;
-    for span in
-        leaderships[1..].iter().map(|own| own.span).chain([Span { from_us: end_us, until_us: end_us }])
-    {
+    for span in leaderships[1..].iter().map(|led| led.span).chain([Span::new(end_us, end_us)]) {
         if span.from_us > led_until {
             gaps.push(Span { from_us: led_until, until_us: span.from_us });
         }
@@ -136,30 +135,22 @@ impl Timeline {
     /// counts.
     pub fn new(server: &str, span: Span, mut observations: Vec<Observation<'_>>) -> Timeline {
         observations.sort_by_key(Observation::at_us);
-        let timeline = Timeline {
-            server: server.to_string(),
-            intervals: Vec::new(),
-            ends: Vec::new(),
-            starts: Vec::new(),
-            silences: Vec::new(),
-        };
-        let mut builder = Builder {
-            timeline,
-            state: State::Unheard,
-            since_us: span.from_us,
-            event_at_us: None,
-            silence: None,
-        };
+        let timeline = Timeline { server: server.to_string(), intervals: Vec::new(), starts: Vec::new() };
+        let mut builder =
+            Builder { timeline, state: State::Unheard, since_us: span.from_us, event_at_us: None };
         for observation in observations {
             builder.observe(observation);
         }
-        builder.finish(span.until_us)
+        builder.close(span.until_us.max(builder.since_us));
+        builder.timeline
     }
 
     /// Returns the interval in which each incarnation ran. Incarnations that never answered are left out.
     pub fn incarnations(&self) -> Vec<Span> {
         let mut all: Vec<(Span, bool)> = Vec::new();
-        for RoleInterval { span, state } in self.intervals.iter().filter(|own| own.state != State::Down) {
+        for RoleInterval { span, state } in
+            self.intervals.iter().filter(|interval| interval.state != State::Down)
+        {
             let is_heard = *state != State::Unheard;
             match all.last_mut() {
                 Some((last, was_heard))
@@ -182,18 +173,12 @@ struct Builder {
     since_us: u64,
     /// Time of the last change of role that was reported as an event.
     event_at_us: Option<u64>,
-    /// Status requests in a row that the server has not answered: their interval, and their number.
-    silence: Option<(Span, usize)>,
 }
 
 impl Builder {
     fn observe(&mut self, observation: Observation<'_>) {
         match observation {
-            Observation::Ended(at_us) => {
-                self.timeline.ends.push(at_us);
-                self.end_silence();
-                self.change(at_us, State::Down);
-            }
+            Observation::Ended(at_us) => self.change(at_us, State::Down),
             Observation::Started(at_us) => {
                 if self.state == State::Down {
                     self.timeline.starts.push(at_us);
@@ -202,12 +187,7 @@ impl Builder {
             }
             Observation::Lost(at_us) => self.change(at_us, State::Unheard),
             // Events from before a kill may arrive after it.
-            Observation::Event(_) | Observation::Role(..) if self.state == State::Down => {}
-            Observation::Event(event) => {
-                if let Some(role) = event.role() {
-                    self.observe(Observation::Role(event.at_us, role, event.event.term));
-                }
-            }
+            Observation::Role(..) if self.state == State::Down => {}
             Observation::Role(at_us, role, term) => {
                 self.event_at_us = Some(at_us);
                 self.change(at_us, State::Up { role, term });
@@ -217,16 +197,7 @@ impl Builder {
     }
 
     fn sample(&mut self, sample: &Sample) {
-        let (Some(role), Some(term)) = (sample.role, sample.term) else {
-            if matches!(self.state, State::Up { .. }) {
-                let now = Span { from_us: sample.at_us, until_us: sample.at_us };
-                let (span, times) = self.silence.get_or_insert((now, 0));
-                span.until_us = sample.at_us;
-                *times += 1;
-            }
-            return;
-        };
-        self.end_silence();
+        let (Some(role), Some(term)) = (sample.role, sample.term) else { return };
         let is_recent_event = self.event_at_us.is_some_and(|event| sample.at_us <= event + LATE_US);
         let is_newer = match self.state {
             State::Unheard => true,
@@ -253,19 +224,5 @@ impl Builder {
             let span = Span { from_us: self.since_us, until_us };
             self.timeline.intervals.push(RoleInterval { span, state: self.state });
         }
-    }
-
-    fn end_silence(&mut self) {
-        if let Some((span, times)) = self.silence.take()
-            && times > 1
-        {
-            self.timeline.silences.push(span);
-        }
-    }
-
-    fn finish(mut self, end_us: u64) -> Timeline {
-        self.end_silence();
-        self.close(end_us.max(self.since_us));
-        self.timeline
     }
 }

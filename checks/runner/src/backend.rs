@@ -45,7 +45,11 @@ pub enum LogRepair {
 impl LogRepair {
     /// Returns whether a raftlab server has done this since its start, by its page of metrics.
     pub fn is_counted_in(self, page: &str) -> bool {
-        metrics::reports(page, if self == LogRepair::Truncated { "truncated" } else { "restored" })
+        let name = match self {
+            LogRepair::Truncated => "raftlab_entries_truncated_total",
+            LogRepair::Installed => "raftlab_snapshot_installed_total",
+        };
+        metrics::values(page, name).any(|(_, count)| count > 0.0)
     }
 }
 

@@ -80,9 +80,6 @@ fn late_events_and_samples_do_not_confuse_the_roles() {
         [(Role::Leader, 1, 445), (Role::Follower, 1, 4200), (Role::Follower, 2, 4600)]
     );
     assert_eq!(roles(&all[1])[2..], [(Role::Candidate, 2, 3155), (Role::Leader, 2, 3200)]);
-    let silences: Vec<_> =
-        all.iter().flat_map(|timeline| &timeline.silences).map(|span| span.from_us).collect();
-    assert_eq!(silences, [us(6300)], "one missed sample is not an outage, two are");
 }
 
 /// Returns the only failover of a run in which n1 leads first, and then `story` happens.

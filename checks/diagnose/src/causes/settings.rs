@@ -23,9 +23,9 @@ pub fn short_timeout(facts: &Facts, evidence: &mut Evidence) {
     let (election, ratio) = (duration(facts.election_us), facts.election_us / facts.heartbeat_us);
     let text = format!("the election timeout ({election}) is {ratio} heartbeat intervals");
     if ratio < HEARTBEATS_MIN {
-        evidence.pro(STRONG, text)
+        evidence.pro(STRONG, text);
     } else {
-        evidence.contra(STRONG, text)
+        evidence.contra(STRONG, text);
     }
     let trip_us = network::links(facts).iter().map(|link| link.median_us).max().unwrap_or(0);
     if trip_us * 4 > facts.election_us {

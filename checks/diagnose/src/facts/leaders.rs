@@ -122,7 +122,7 @@ fn planned(facts: &Facts, from: &Leadership, to: &Leadership, gap: Span) -> Opti
     (!voters.is_empty() && !voters.contains(&from.server)).then_some(Reason::Removed)
 }
 
-/// Returns by whom a leader was deposed, if it kept running, moved to a higher term, and had a majority until then.
+/// Returns how a leader was deposed, if it kept running, moved to a higher term, and had a majority until then.
 pub fn deposed(facts: &Facts, leader: &Leadership) -> Option<Deposed> {
     let (server, end_us) = (facts.server(&leader.server)?, leader.span.until_us);
     let before = server.answers().rfind(|sample| sample.at_us < end_us && sample.is_leader())?;

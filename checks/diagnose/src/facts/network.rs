@@ -78,10 +78,11 @@ fn without_contact(facts: &Facts, server: &Server, sample: &Sample) -> Option<Is
         // A server that hears another leader has contact, so the network is not the reason.
         let other = sample.leader.as_ref().filter(|other| **other != leader.name);
         let hears_other = is_fresh(other.and_then(|other| sample.heard_ms(other)));
-        let (heard, hears) = (of_leader.heard_ms(&server.name), sample.heard_ms(&leader.name));
+        let (at_leader, at_server) = (of_leader.heard_ms(&server.name), sample.heard_ms(&leader.name));
         // No time of last contact does not mean isolation: a new leader has not heard from every server yet.
-        let age_ms = heard.max(hears).filter(|ms| is_voter && !hears_other && !is_fresh(Some(*ms)))?;
-        return Some(Isolation::until(sample, age_ms, is_fresh(heard), is_fresh(hears)));
+        let age_ms =
+            at_leader.max(at_server).filter(|ms| is_voter && !hears_other && !is_fresh(Some(*ms)))?;
+        return Some(Isolation::until(sample, age_ms, is_fresh(at_leader), is_fresh(at_server)));
     }
     // There is no other leader: the server should hear enough voters for a majority.
     let voters = sample.voters.as_ref()?;
@@ -158,7 +159,8 @@ fn lost(facts: &Facts, server: &Server, from: &str) -> (f64, u64) {
     }
     let (mut worst, mut since) = ((0.0, 0), None);
     for Pair { one, next } in server.pairs() {
-        let window = Pair { one: *since.get_or_insert(one), next };
+        let window = Pair { one: since.unwrap_or(one), next };
+        since = Some(window.one);
         if window.span().us() < WINDOW_US {
             continue;
         }

@@ -142,8 +142,12 @@ fn timeline(record: &Record, server: &str) -> Timeline {
         change.is_down().then_some(Observation::Ended(change.at_us)).or(started)
     };
     let changes = record.changes.iter().filter(|change| change.is_at(server)).filter_map(observe);
-    let events =
-        record.monitoring.events.iter().filter(|line| line.event.server == server).map(Observation::Event);
+    let events = record
+        .monitoring
+        .events
+        .iter()
+        .filter(|line| line.event.server == server)
+        .filter_map(Observation::of_event);
     let samples =
         record.monitoring.samples.iter().filter(|sample| sample.server == server).map(Observation::Sample);
     let span = Span { from_us: record.start_us, until_us: record.end_us };

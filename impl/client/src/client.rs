@@ -5,8 +5,8 @@
 //! | outcome | result |
 //! |---|---|
 //! | it took effect | `Ok` with the response |
-//! | it had no effect, and never will | [`Failure::NotDone`] |
-//! | unknown | [`Failure::Unknown`] |
+//! | it had no effect, and never will | [`RequestError::NotDone`] |
+//! | unknown | [`RequestError::Unknown`] |
 //!
 //! **Unknown outcomes.** If a request reached a leader but no response came back, its entry may already be committed,
 //! may be committed later, or never.
@@ -41,7 +41,7 @@ use self::connection::Connection;
 pub use self::connection::{HttpRequest, ReadError};
 pub use self::endpoints::{EndpointError, endpoints};
 pub use self::events::Events;
-pub use self::outcome::{Failure, Reason};
+pub use self::outcome::{Reason, RequestError};
 use self::retry::Request;
 pub use self::server::Server;
 
@@ -115,7 +115,7 @@ impl Client {
     /// # Errors
     ///
     /// Returns an error if the value was not written, or the outcome is unknown.
-    pub async fn put(&mut self, key: &str, value: &str) -> Result<Written, Failure> {
+    pub async fn put(&mut self, key: &str, value: &str) -> Result<Written, RequestError> {
         let make = |session, timeout_ms| KvRequest::Put {
             key: key.into(),
             value: value.into(),
@@ -130,7 +130,7 @@ impl Client {
     /// # Errors
     ///
     /// Returns an error if the key was not deleted, or the outcome is unknown.
-    pub async fn delete(&mut self, key: &str) -> Result<Written, Failure> {
+    pub async fn delete(&mut self, key: &str) -> Result<Written, RequestError> {
         let make = |session, timeout_ms| KvRequest::Delete { key: key.to_string(), session, timeout_ms };
         self.command(make).await
     }
@@ -146,7 +146,7 @@ impl Client {
         key: &str,
         expected: Option<&str>,
         value: Option<&str>,
-    ) -> Result<Swapped, Failure> {
+    ) -> Result<Swapped, RequestError> {
         let make = |session, timeout_ms| KvRequest::Cas {
             key: key.to_string(),
             expected: expected.map(str::to_string),
@@ -173,13 +173,13 @@ impl Client {
     /// # Errors
     ///
     /// Returns an error if the change was not made, or the outcome is unknown.
-    pub async fn change(&mut self, request: &MemberRequest) -> Result<Members, Failure> {
+    pub async fn change(&mut self, request: &MemberRequest) -> Result<Members, RequestError> {
         // One attempt gets the whole timeout: a change can need two log entries, and only the leader can make it.
         let attempt = Some(self.options.timeout);
         let request =
             Request { attempt, ..Request::change(HttpRequest::post("/v1/members", request), false) };
         let answer = self.send(&request, self.deadline()).await?;
-        read(&answer, self.server()).map_err(Failure::Unknown)
+        read(&answer, self.server()).map_err(RequestError::Unknown)
     }
 
     /// Sends a request to another system's HTTP API, and returns the body of the response. A change is not retried if it
@@ -192,7 +192,7 @@ impl Client {
         &mut self,
         http: HttpRequest,
         is_change: bool,
-    ) -> Result<hyper::body::Bytes, Failure> {
+    ) -> Result<hyper::body::Bytes, RequestError> {
         let attempt = is_change.then_some(self.options.timeout);
         let request = Request { attempt, is_change, can_retry: !is_change, ..Request::read(http) };
         self.send(&request, self.deadline()).await
@@ -210,7 +210,7 @@ impl Client {
         self.get("", Consistency::Linearizable).await?;
         let (body_bytes_max, attempt) = (SNAPSHOT_BYTES_MAX, Some(self.options.timeout));
         let request = Request { body_bytes_max, attempt, ..Request::read(HttpRequest::get("/v1/snapshot")) };
-        let bytes = self.send(&request, self.deadline()).await.map_err(Failure::into_reason)?;
+        let bytes = self.send(&request, self.deadline()).await.map_err(RequestError::into_reason)?;
         Ok(bytes.into())
     }
 
@@ -218,16 +218,16 @@ impl Client {
     async fn command<T: DeserializeOwned>(
         &mut self,
         make: impl Fn(Option<SessionRequest>, Option<u64>) -> KvRequest,
-    ) -> Result<T, Failure> {
+    ) -> Result<T, RequestError> {
         let deadline = self.deadline();
         let mut is_session_new = self.session.is_none();
         loop {
-            let session = self.next_in_session(deadline).await.map_err(Failure::NotDone)?;
+            let session = self.next_in_session(deadline).await.map_err(RequestError::NotDone)?;
             // Every attempt sends the same bytes, and so the same sequence number.
             let http = HttpRequest::post("/v1/kv", &make(session, self.attempt_ms()));
             let done = self.send(&Request::change(http, session.is_some()), deadline).await;
             let failure = match done {
-                Ok(answer) => return read(&answer, self.server()).map_err(Failure::Unknown),
+                Ok(answer) => return read(&answer, self.server()).map_err(RequestError::Unknown),
                 Err(failure) => failure,
             };
             let is_expired = failure.reason().code() == Some(Code::Expired);
@@ -236,7 +236,7 @@ impl Client {
             }
             // If a session expired before the first attempt, the command had no effect, and can be sent in a new
             // session.
-            if matches!(failure, Failure::Unknown(_)) || !is_expired || is_session_new {
+            if matches!(failure, RequestError::Unknown(_)) || !is_expired || is_session_new {
                 return Err(failure);
             }
             is_session_new = true;
@@ -261,7 +261,7 @@ impl Client {
     }
 
     async fn read<T: DeserializeOwned>(&mut self, request: &Request, deadline: Instant) -> Result<T, Reason> {
-        let answer = self.send(request, deadline).await.map_err(Failure::into_reason)?;
+        let answer = self.send(request, deadline).await.map_err(RequestError::into_reason)?;
         read(&answer, self.server())
     }
 

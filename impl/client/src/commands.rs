@@ -27,7 +27,7 @@ use serde::Serialize;
 
 pub use self::args::Cli;
 use self::args::{Command, Common, EndpointCommand, SnapshotCommand, WalCommand, WriteOut};
-use crate::client::{self, Client, EndpointError, Options, Reason, Server, endpoints};
+use crate::client::{Client, EndpointError, Options, Reason, RequestError, Server, endpoints};
 
 /// Endpoint if nothing names one.
 const DEFAULT_ENDPOINT: &str = "127.0.0.1:9001";
@@ -183,12 +183,12 @@ impl From<Reason> for Failure {
     }
 }
 
-impl From<client::Failure> for Failure {
-    fn from(failure: client::Failure) -> Failure {
+impl From<RequestError> for Failure {
+    fn from(failure: RequestError) -> Failure {
         let message = failure.to_string();
         match failure {
-            client::Failure::NotDone(reason) => Failure { message, ..reason.into() },
-            client::Failure::Unknown(_) => try_again(message),
+            RequestError::NotDone(reason) => Failure { message, ..reason.into() },
+            RequestError::Unknown(_) => try_again(message),
         }
     }
 }

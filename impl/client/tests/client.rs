@@ -5,7 +5,7 @@ use std::io::Write as _;
 use std::net::{SocketAddr, TcpListener};
 use std::time::Duration;
 
-use raftlab_client::client::{Client, Failure, Options, Reason, Server};
+use raftlab_client::client::{Client, Options, Reason, RequestError, Server};
 use raftlab_node::api::{Code, Consistency, KvRequest, MemberRequest, SessionRequest};
 
 use crate::stub::{Cluster, Fault};
@@ -161,7 +161,7 @@ async fn without_a_session_an_unknown_outcome_is_not_retried() {
         client.put("a", "1").await.unwrap();
         cluster.state().failures.push_back(fault.clone());
         let failure = client.put("a", "2").await.unwrap_err();
-        assert!(matches!(failure, Failure::Unknown(_)), "{fault:?}: {failure}");
+        assert!(matches!(failure, RequestError::Unknown(_)), "{fault:?}: {failure}");
         let message = failure.to_string();
         assert!(
             message.starts_with(
@@ -229,7 +229,7 @@ async fn after_the_deadline_the_most_useful_error_is_returned() {
     let mut client = Client::new(&[unused_address], short.clone()).unwrap();
     let failure = client.put("a", "1").await.unwrap_err();
     assert!(
-        matches!(failure, Failure::NotDone(Reason::Unreachable { server, .. }) if server == unused_address),
+        matches!(failure, RequestError::NotDone(Reason::Unreachable { server, .. }) if server == unused_address),
         "{failure}"
     );
 
@@ -240,7 +240,7 @@ async fn after_the_deadline_the_most_useful_error_is_returned() {
     let failure = client.put("a", "1").await.unwrap_err();
     // An error from a server is more useful than the information that another server is down.
     assert_eq!(failure.reason().code(), Some(Code::NotLeader), "{failure}");
-    assert!(matches!(failure, Failure::NotDone(_)), "{failure}");
+    assert!(matches!(failure, RequestError::NotDone(_)), "{failure}");
 
     let cluster = Cluster::start(1);
     let mut client = Client::new(&cluster.addresses(), short).unwrap();
@@ -249,7 +249,7 @@ async fn after_the_deadline_the_most_useful_error_is_returned() {
     cluster.state().failures.extend(std::iter::repeat_n(Fault::Error(Code::Busy), 1000));
     let failure = client.put("a", "2").await.unwrap_err();
     // The last errors mean that these attempts had no effect. The first attempt may have had one.
-    assert!(matches!(failure, Failure::Unknown(Reason::ConnectionLost { .. })), "{failure}");
+    assert!(matches!(failure, RequestError::Unknown(Reason::ConnectionLost { .. })), "{failure}");
 }
 
 #[tokio::test]
@@ -260,7 +260,7 @@ async fn after_an_unknown_outcome_the_next_command_gets_a_new_number() {
         Client::new(&cluster.addresses(), Options { timeout, attempt_timeout: attempt, ..options() })
             .unwrap();
     cluster.state().failures.extend(std::iter::repeat_n(Fault::Error(Code::Unknown), 1000));
-    assert!(matches!(client.put("a", "1").await, Err(Failure::Unknown(_))));
+    assert!(matches!(client.put("a", "1").await, Err(RequestError::Unknown(_))));
     cluster.state().failures.clear();
     client.put("a", "2").await.unwrap();
     let last = session(&cluster.commands().last().unwrap().1).unwrap();
@@ -286,7 +286,7 @@ async fn a_session_that_expires_between_attempts_leaves_the_outcome_unknown() {
     client.put("a", "1").await.unwrap();
     cluster.state().failures.extend([Fault::BreakDone, Fault::Error(Code::Expired)]);
     let failure = client.put("a", "2").await.unwrap_err();
-    assert!(matches!(failure, Failure::Unknown(_)), "{failure}");
+    assert!(matches!(failure, RequestError::Unknown(_)), "{failure}");
     assert_eq!(failure.reason().code(), Some(Code::Expired));
     client.put("a", "3").await.unwrap();
     assert_eq!(cluster.state().revision, 3);
@@ -299,7 +299,10 @@ async fn permanent_errors_are_not_retried() {
         let mut client = client(&cluster);
         cluster.state().failures.push_back(Fault::Error(code));
         let failure = client.put("a", "1").await.unwrap_err();
-        assert!(matches!(&failure, Failure::NotDone(reason) if reason.code() == Some(code)), "{failure}");
+        assert!(
+            matches!(&failure, RequestError::NotDone(reason) if reason.code() == Some(code)),
+            "{failure}"
+        );
         assert_eq!(cluster.commands().len(), 1);
     }
 }
@@ -310,7 +313,7 @@ async fn a_membership_change_with_an_unknown_outcome_is_not_retried() {
     let mut client = client(&cluster);
     let remove = MemberRequest::Remove { server: "n3".into() };
     cluster.state().failures.push_back(Fault::BreakDone);
-    assert!(matches!(client.change(&remove).await, Err(Failure::Unknown(_))));
+    assert!(matches!(client.change(&remove).await, Err(RequestError::Unknown(_))));
     assert_eq!(cluster.state().received.len(), 1);
     cluster.state().failures.push_back(Fault::Error(Code::Busy));
     assert_eq!(client.change(&remove).await.unwrap().members.len(), 2);

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use raftlab_client::client::{Client, Failure, Options, Reason};
+use raftlab_client::client::{Client, Options, Reason, RequestError};
 use raftlab_client::load::{Limits, Running, Target, start};
 use raftlab_node::load::{Mix, Plan, Report};
 use raftlab_node::operation::{Action, Operation, Outcome};
@@ -27,7 +27,7 @@ struct InMemory {
 }
 
 impl Target for InMemory {
-    async fn operate(&mut self, key: &str, action: &Action) -> Result<Outcome, Failure> {
+    async fn operate(&mut self, key: &str, action: &Action) -> Result<Outcome, RequestError> {
         self.begun.fetch_add(1, Ordering::Relaxed);
         tokio::task::yield_now().await;
         if self.hangs {
@@ -39,10 +39,10 @@ impl Target for InMemory {
         let server = "127.0.0.1:1".parse().unwrap();
         match self.fails_every {
             Some(every) if self.writes.is_multiple_of(2 * every) => {
-                Err(Failure::Unknown(Reason::NoResponse { server, waited: Duration::ZERO }))
+                Err(RequestError::Unknown(Reason::NoResponse { server, waited: Duration::ZERO }))
             }
             Some(every) if self.writes.is_multiple_of(every) => {
-                Err(Failure::NotDone(Reason::Unreachable { server, error: "refused".into() }))
+                Err(RequestError::NotDone(Reason::Unreachable { server, error: "refused".into() }))
             }
             _ => {
                 store.insert(key.to_string(), value.clone());

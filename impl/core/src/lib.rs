@@ -137,7 +137,7 @@ pub use raft::{Incoming, Raft, Role};
 #[cfg(feature = "rename")]
 pub use rename::Names;
 pub use rule::Rule;
-pub use session::{Opened, Outcome, Request, Sequence, SessionId, Sessions};
+pub use session::{Opened, Request, Sequence, SessionId, SessionOutcome, Sessions};
 pub use types::{Command, Index, LogId, NodeId, ReadId, Round, Span, Term, Time};
 
 #[cfg(not(feature = "weaken"))]

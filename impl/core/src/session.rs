@@ -11,7 +11,7 @@
 //! ```
 //! use std::num::NonZeroUsize;
 //!
-//! use raftlab_core::{Index, Outcome, Request, Sequence, Sessions};
+//! use raftlab_core::{Index, SessionOutcome, Request, Sequence, Sessions};
 //!
 //! let mut sessions = Sessions::new(NonZeroUsize::new(1_000).unwrap());
 //! let mut balance = 0;
@@ -19,9 +19,9 @@
 //! let session = sessions.open(Index(2)).session;
 //! let deposit = Request { session, sequence: Sequence(1), unanswered: Sequence(1) };
 //! let mut execute = || { balance += 10; balance };
-//! assert_eq!(sessions.apply(Index(3), deposit, &mut execute), Outcome::Executed(&10));
+//! assert_eq!(sessions.apply(Index(3), deposit, &mut execute), SessionOutcome::Executed(&10));
 //! // The answer was lost. What the client sends again comes out at index 5.
-//! assert_eq!(sessions.apply(Index(5), deposit, &mut execute), Outcome::Repeated(&10));
+//! assert_eq!(sessions.apply(Index(5), deposit, &mut execute), SessionOutcome::Repeated(&10));
 //! assert_eq!(balance, 10);
 //! ```
 //!
@@ -98,7 +98,7 @@ pub struct Opened {
 /// Result of applying a command. It is the same on all servers.
 #[must_use = "an outcome is what the client is told"]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Outcome<'a, R> {
+pub enum SessionOutcome<'a, R> {
     /// The command was executed now.
     Executed(&'a R),
     /// The command was executed before, and this was its response.
@@ -131,17 +131,22 @@ impl<R> Sessions<R> {
     }
 
     /// Executes the command of the entry at index `at`, unless it was executed before or its session has expired.
-    pub fn apply(&mut self, at: Index, request: Request, execute: impl FnOnce() -> R) -> Outcome<'_, R> {
-        let Some(session) = self.open.get_mut(&request.session) else { return Outcome::Expired };
+    pub fn apply(
+        &mut self,
+        at: Index,
+        request: Request,
+        execute: impl FnOnce() -> R,
+    ) -> SessionOutcome<'_, R> {
+        let Some(session) = self.open.get_mut(&request.session) else { return SessionOutcome::Expired };
         session.used = at;
         // A client cannot already have the response to the command that it sends.
         session.acknowledge(request.unanswered.min(request.sequence));
         if request.sequence < session.unanswered {
-            return Outcome::Discarded;
+            return SessionOutcome::Discarded;
         }
         match session.responses.entry(request.sequence) {
-            Slot::Occupied(known) => Outcome::Repeated(known.into_mut()),
-            Slot::Vacant(new) => Outcome::Executed(new.insert(execute())),
+            Slot::Occupied(known) => SessionOutcome::Repeated(known.into_mut()),
+            Slot::Vacant(new) => SessionOutcome::Executed(new.insert(execute())),
         }
     }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 
 use proptest::prelude::*;
-use raftlab_core::{Index, Opened, Outcome, Request, Sequence, SessionId, Sessions};
+use raftlab_core::{Index, Opened, Request, Sequence, SessionId, SessionOutcome, Sessions};
 
 /// The next entry of the log.
 #[derive(Clone, Debug)]
@@ -69,12 +69,12 @@ impl Model {
     }
 }
 
-fn named(outcome: Outcome<u64>) -> (&'static str, Option<u64>) {
+fn named(outcome: SessionOutcome<u64>) -> (&'static str, Option<u64>) {
     match outcome {
-        Outcome::Executed(response) => ("executed", Some(*response)),
-        Outcome::Repeated(response) => ("repeated", Some(*response)),
-        Outcome::Discarded => ("discarded", None),
-        Outcome::Expired => ("expired", None),
+        SessionOutcome::Executed(response) => ("executed", Some(*response)),
+        SessionOutcome::Repeated(response) => ("repeated", Some(*response)),
+        SessionOutcome::Discarded => ("discarded", None),
+        SessionOutcome::Expired => ("expired", None),
     }
 }
 
@@ -123,10 +123,10 @@ fn a_command_in_an_expired_session_is_not_executed() {
     let mut sessions = table(1);
     let session = sessions.open(Index(1)).session;
     let request = Request { session, sequence: Sequence(1), unanswered: Sequence(1) };
-    assert_eq!(sessions.apply(Index(2), request, || 7), Outcome::Executed(&7));
+    assert_eq!(sessions.apply(Index(2), request, || 7), SessionOutcome::Executed(&7));
     assert_eq!(sessions.open(Index(3)).expired, Some(session));
     let outcome = sessions.apply(Index(4), request, || panic!("{request} is executed again"));
-    assert_eq!(outcome, Outcome::Expired);
+    assert_eq!(outcome, SessionOutcome::Expired);
 }
 
 /// An unused session expires before an older one that was used recently.
@@ -171,15 +171,15 @@ fn concurrent_commands_of_one_client_may_be_reordered() {
         sequence: Sequence(sequence),
         unanswered: Sequence(unanswered),
     };
-    assert_eq!(sessions.apply(Index(2), request(2, 1), || 20), Outcome::Executed(&20));
-    assert_eq!(sessions.apply(Index(3), request(1, 1), || 10), Outcome::Executed(&10));
+    assert_eq!(sessions.apply(Index(2), request(2, 1), || 20), SessionOutcome::Executed(&20));
+    assert_eq!(sessions.apply(Index(3), request(1, 1), || 10), SessionOutcome::Executed(&10));
     assert_eq!(
         sessions.apply(Index(4), request(3, 2), || 30),
-        Outcome::Executed(&30),
+        SessionOutcome::Executed(&30),
         "the client has the first response"
     );
-    assert_eq!(sessions.apply(Index(5), request(1, 1), || 99), Outcome::Discarded);
-    assert_eq!(sessions.apply(Index(6), request(2, 1), || 99), Outcome::Repeated(&20));
+    assert_eq!(sessions.apply(Index(5), request(1, 1), || 99), SessionOutcome::Discarded);
+    assert_eq!(sessions.apply(Index(6), request(2, 1), || 99), SessionOutcome::Repeated(&20));
 }
 
 /// The same log always results in the same table.

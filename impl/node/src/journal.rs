@@ -34,8 +34,8 @@
 //!
 //! | kind | contents | position |
 //! |---|---|---|
-//! | 1, begin | real time; configuration of the core; contents of the disk; [outcome](Outcome) | first record |
-//! | 2, step | real time, the core's time, input, [outcome](Outcome) | one for each step |
+//! | 1, begin | real time; configuration of the core; contents of the disk; [outcome](StepDigest) | first record |
+//! | 2, step | real time, the core's time, input, [outcome](StepDigest) | one for each step |
 //! | 3, batch | empty: all effects that waited for the disk were passed to it | between steps |
 //! | 4, end | number of steps | last record after a clean stop |
 //! | 5, unfinished | real time, the core's time, and the input in which the core panicked | last record |
@@ -59,7 +59,7 @@ use parking_lot::Mutex;
 use raftlab_core::{Config, Durable, Effects, Input, NodeId, Raft, Time};
 
 pub use self::read::{ReadError, Reader};
-pub use self::record::{CoreConfig, CoreStart, Kind, Outcome, Record, Step};
+pub use self::record::{CoreConfig, CoreStart, Kind, Record, Step, StepDigest};
 use self::record::{HEAD_BYTES, Head};
 use crate::replica::Observer;
 use crate::wal::Identity;
@@ -238,7 +238,7 @@ impl Observer for Recorder {
 
     fn after_step(&mut self, raft: &Raft, effects: &Effects) {
         let mut buffer = self.0.lock();
-        let outcome = Outcome::of(raft, effects, &mut buffer.scratch);
+        let outcome = StepDigest::of(raft, effects, &mut buffer.scratch);
         buffer.put(&outcome);
         buffer.seal();
     }

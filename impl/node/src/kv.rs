@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
-use raftlab_core::{Entry, Index, LogId, NodeId, Outcome as Done, Payload, SessionId, Sessions};
+use raftlab_core::{Entry, Index, LogId, NodeId, Payload, SessionId, SessionOutcome, Sessions};
 use serde::{Deserialize, Serialize};
 
 pub use self::command::{Bytes, Command, Malformed, MemberChange, Operation, Response};
@@ -58,7 +58,7 @@ pub struct Pair {
 
 /// Result of applying an entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Outcome {
+pub enum Applied {
     /// The entry contains no command of a client: it is a no-op, or part of a membership change.
     Nothing,
     /// A session was opened.
@@ -159,7 +159,7 @@ impl Store {
     /// # Panics
     ///
     /// Panics if `entry` is not the one after the last applied entry.
-    pub fn apply(&mut self, entry: &Entry) -> Outcome {
+    pub fn apply(&mut self, entry: &Entry) -> Applied {
         assert_eq!(entry.id.index, self.applied.index.next(), "entries are applied in order, each once");
         self.applied = entry.id;
         // If another leader has replaced the configuration entry, its no-op is here instead.
@@ -168,38 +168,38 @@ impl Store {
             Some(MemberChange::Remove(server)) => _ = self.removed.insert(server),
             None => {}
         }
-        let Payload::Command(command) = &entry.payload else { return Outcome::Nothing };
+        let Payload::Command(command) = &entry.payload else { return Applied::Nothing };
         match Command::decode(command) {
             Ok(command) => self.execute(entry.id.index, command),
-            Err(Malformed) => Outcome::Invalid,
+            Err(Malformed) => Applied::Invalid,
         }
     }
 
-    fn execute(&mut self, at: Index, command: Command) -> Outcome {
+    fn execute(&mut self, at: Index, command: Command) -> Applied {
         match command {
-            Command::Open => Outcome::Opened(Arc::make_mut(&mut self.sessions).open(at).session),
+            Command::Open => Applied::Opened(Arc::make_mut(&mut self.sessions).open(at).session),
             Command::Note { server, address } => {
                 self.peers.insert(server, address);
-                Outcome::AddressSet
+                Applied::AddressSet
             }
             Command::Prepare(change) => {
                 self.prepared = Some(change);
-                Outcome::Nothing
+                Applied::Nothing
             }
             Command::Execute { request, operation } => {
                 let shard = Arc::make_mut(&mut self.shards[shard_of(&operation.key().0)]);
                 let Some(request) = request else {
-                    return Outcome::Done { response: operation.execute(at, shard), is_repeated: false };
+                    return Applied::Done { response: operation.execute(at, shard), is_repeated: false };
                 };
                 let sessions = Arc::make_mut(&mut self.sessions);
                 let (response, is_repeated) =
                     match sessions.apply(at, request, || operation.execute(at, shard)) {
-                        Done::Executed(response) => (response, false),
-                        Done::Repeated(response) => (response, true),
-                        Done::Discarded => return Outcome::Discarded,
-                        Done::Expired => return Outcome::Expired,
+                        SessionOutcome::Executed(response) => (response, false),
+                        SessionOutcome::Repeated(response) => (response, true),
+                        SessionOutcome::Discarded => return Applied::Discarded,
+                        SessionOutcome::Expired => return Applied::Expired,
                     };
-                Outcome::Done { response: response.clone(), is_repeated }
+                Applied::Done { response: response.clone(), is_repeated }
             }
         }
     }

@@ -1,6 +1,6 @@
 //! A complete server without its process: core, state machine, timers, and waiting clients.
 //!
-//! The host passes in [`Event`]s and carries out the [`Output`]. A host is a process with sockets and threads, or a
+//! The host passes in [`NodeInput`]s and carries out the [`Output`]. A host is a process with sockets and threads, or a
 //! simulator.
 //!
 //! The host also runs the disk. Whenever the disk is free, the host takes a [batch](Node::batch), writes it, and
@@ -31,7 +31,7 @@ use raftlab_core::{
     ReadAt, ReadId, Refusal, Snapshot, Span, Standing, Time, Timer,
 };
 
-use crate::kv::{Bytes, Command, MemberChange, Outcome, Pair, RestoreError, Store};
+use crate::kv::{Applied, Bytes, Command, MemberChange, Pair, RestoreError, Store};
 use crate::peers::Address;
 use crate::replica::{Batch, DiskIo, Observer, Replica, StateMachineInput, StepOutput, Written};
 use crate::timers::{Timers, Timing};
@@ -105,7 +105,7 @@ pub struct RequestId(pub u64);
 
 /// Input of a server, except for timers and its disk.
 #[derive(Clone, Debug)]
-pub enum Event {
+pub enum NodeInput {
     /// A message arrived.
     Receive {
         /// Sender.
@@ -147,7 +147,7 @@ pub enum Request {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reply {
     /// The command or membership change was committed and applied. Contains its log position, and its outcome.
-    Done(LogId, Outcome),
+    Done(LogId, Applied),
     /// Value of the key, if it exists.
     Value(Option<Pair>),
     /// Copy of the store.
@@ -179,7 +179,7 @@ pub struct Output {
     pub messages: Vec<(NodeId, Message)>,
     /// Replies to clients.
     pub replies: Vec<(RequestId, Reply)>,
-    /// Store to encode as a snapshot, to be returned as [`Event::Snapshot`].
+    /// Store to encode as a snapshot, to be returned as [`NodeInput::Snapshot`].
     pub snapshot: Option<Store>,
 }
 
@@ -275,11 +275,11 @@ impl Node {
     /// # Errors
     ///
     /// Returns an error if a leader's snapshot does not contain a valid store. Then the leader runs another version.
-    pub fn step(&mut self, now: Time, event: Event) -> Result<Output, RestoreError> {
+    pub fn step(&mut self, now: Time, event: NodeInput) -> Result<Output, RestoreError> {
         match event {
-            Event::Receive { from, message } => self.step_core(now, Input::Receive { from, message })?,
-            Event::Request(id, request) => self.request(now, id, request)?,
-            Event::Snapshot { through, state } => {
+            NodeInput::Receive { from, message } => self.step_core(now, Input::Receive { from, message })?,
+            NodeInput::Request(id, request) => self.request(now, id, request)?,
+            NodeInput::Snapshot { through, state } => {
                 self.snapshots.in_progress = false;
                 let step_output = self.replica.step(now, Input::Compact { through, state });
                 self.counters.snapshots_taken +=

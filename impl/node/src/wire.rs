@@ -171,11 +171,6 @@ impl Limits {
         fits.then_some(Limits { datagram_bytes_max })
     }
 
-    /// Returns the maximum length of a datagram.
-    pub fn datagram_bytes_max(self) -> usize {
-        self.datagram_bytes_max
-    }
-
     /// Returns the maximum length of a command that fits into a datagram.
     pub fn command_bytes_max(self) -> usize {
         self.datagram_bytes_max - FRAME_BYTES_MAX - ENTRY_BYTES_MAX

@@ -9,7 +9,9 @@ use raftlab_core::{
     Body, Change, Command, Config, Durable, Features, Index, Input, Lease, LogId, Message, NodeId, Part,
     Raft, ReadId, ReadMode, Round, Span, Term, Time, Timer, Voters,
 };
-use raftlab_node::journal::{self, CoreConfig, Journal, Kind, Outcome, ReadError, Reader, Record, Recorder};
+use raftlab_node::journal::{
+    self, CoreConfig, Journal, Kind, ReadError, Reader, Record, Recorder, StepDigest,
+};
 use raftlab_node::replica::{DiskIo, Observer, Replica};
 use raftlab_node::wal::Identity;
 
@@ -64,13 +66,13 @@ fn inputs() -> Vec<Input> {
 }
 
 /// Drives a replica with a disk that writes at once. Returns all steps, computed by a second core.
-fn drive(observer: Option<Box<dyn Observer>>) -> Vec<(Time, Input, Outcome)> {
+fn drive(observer: Option<Box<dyn Observer>>) -> Vec<(Time, Input, StepDigest)> {
     let (mut replica, _) = Replica::recover(config(), Durable::default(), DiskIo::Parallel, observer);
     let (mut second_core, _) = Raft::recover(config(), Durable::default());
     let mut steps = Vec::new();
     let mut note = |now, input: Input| {
         let effects = second_core.step(now, input.clone());
-        let outcome = Outcome::of(&second_core, &effects, &mut Vec::new());
+        let outcome = StepDigest::of(&second_core, &effects, &mut Vec::new());
         steps.push((now, input, outcome));
         effects.persist(|_| Ok::<(), ()>(())).unwrap().persisted
     };

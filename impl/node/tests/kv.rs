@@ -6,7 +6,7 @@ use std::num::NonZeroUsize;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use raftlab_core::{Entry, Index, LogId, NodeId, Payload, Request, Sequence, SessionId, Term};
-use raftlab_node::kv::{Bytes, Command, MemberChange, Operation, Outcome, Response, RestoreError, Store};
+use raftlab_node::kv::{Applied, Bytes, Command, MemberChange, Operation, Response, RestoreError, Store};
 use raftlab_node::peers::{Address, Peers};
 
 const SESSIONS: NonZeroUsize = NonZeroUsize::new(2).unwrap();
@@ -19,7 +19,7 @@ fn entry(index: u64, payload: Payload) -> Entry {
     Entry { id: LogId::new(Term(1), Index(index)), payload }
 }
 
-fn apply(store: &mut Store, command: &Command) -> Outcome {
+fn apply(store: &mut Store, command: &Command) -> Applied {
     let next = store.applied().index.next().0;
     store.apply(&entry(next, Payload::Command(command.encode())))
 }
@@ -37,16 +37,16 @@ fn swap(key: &str, expected: Option<&str>, value: Option<&str>) -> Operation {
     Operation::CompareAndSwap { key: key.into(), expected, value }
 }
 
-fn done(revision: u64, existed: bool) -> Outcome {
+fn done(revision: u64, existed: bool) -> Applied {
     let response = Response::Done { revision: Index(revision), existed };
-    Outcome::Done { response, is_repeated: false }
+    Applied::Done { response, is_repeated: false }
 }
 
 #[test]
 fn values_are_put_swapped_and_deleted() {
     let mut store = store();
-    assert_eq!(store.apply(&entry(1, Payload::Noop)), Outcome::Nothing);
-    assert_eq!(apply(&mut store, &Command::Open), Outcome::Opened(SessionId(Index(2))));
+    assert_eq!(store.apply(&entry(1, Payload::Noop)), Applied::Nothing);
+    assert_eq!(apply(&mut store, &Command::Open), Applied::Opened(SessionId(Index(2))));
     let mut sequence = 0;
     let mut run = |operation| {
         sequence += 1;
@@ -54,7 +54,7 @@ fn values_are_put_swapped_and_deleted() {
     };
     assert_eq!(run(put("k", "a")), done(3, false));
     assert_eq!(run(put("k", "b")), done(4, true));
-    let unequal = |value: Option<&str>| Outcome::Done {
+    let unequal = |value: Option<&str>| Applied::Done {
         response: Response::Mismatch { value: value.map(Bytes::from) },
         is_repeated: false,
     };
@@ -74,20 +74,20 @@ fn a_retry_gets_the_first_response_unless_its_session_has_expired() {
     apply(&mut store, &Command::Open);
     let command = Command::Execute { request: Some(request(1, 1)), operation: swap("k", None, Some("v")) };
     assert_eq!(apply(&mut store, &command), done(2, false));
-    let Outcome::Done { response, is_repeated: true } = apply(&mut store, &command) else {
+    let Applied::Done { response, is_repeated: true } = apply(&mut store, &command) else {
         panic!("the retry was not recognized")
     };
     assert_eq!(response, Response::Done { revision: Index(2), existed: false });
     let later = Request { unanswered: Sequence(2), ..request(1, 2) };
     apply(&mut store, &Command::Execute { request: Some(later), operation: put("x", "y") });
-    assert_eq!(apply(&mut store, &command), Outcome::Discarded);
+    assert_eq!(apply(&mut store, &command), Applied::Discarded);
     // A second session in use fills the table, so the third expires the first.
-    let Outcome::Opened(second) = apply(&mut store, &Command::Open) else { panic!("no session was opened") };
+    let Applied::Opened(second) = apply(&mut store, &Command::Open) else { panic!("no session was opened") };
     let in_second = Some(Request { session: second, ..request(1, 1) });
     apply(&mut store, &Command::Execute { request: in_second, operation: put("x", "z") });
     apply(&mut store, &Command::Open);
     assert!(!store.is_open(SessionId(Index(1))));
-    assert_eq!(apply(&mut store, &command), Outcome::Expired);
+    assert_eq!(apply(&mut store, &command), Applied::Expired);
     assert_eq!(store.get(b"k").unwrap().revision, Index(2), "executed once");
 }
 
@@ -97,7 +97,7 @@ fn an_invalid_command_has_no_effect() {
     for bytes in [&b""[..], b"\x00", b"\x01", b"\x01\x09", b"\x01\x00\x00", b"\x02\x00"] {
         let next = store.applied().index.next().0;
         let command = raftlab_core::Command::new(bytes);
-        assert_eq!(store.apply(&entry(next, Payload::Command(command))), Outcome::Invalid, "{bytes:?}");
+        assert_eq!(store.apply(&entry(next, Payload::Command(command))), Applied::Invalid, "{bytes:?}");
     }
     let bytes = store.snapshot();
     assert_eq!(Store::restore(&bytes).unwrap(), store);
@@ -170,7 +170,7 @@ proptest! {
             if let Some(restored) = &mut restored {
                 prop_assert_eq!(&apply(restored, command), &outcome);
             }
-            if let (Command::Execute { operation, .. }, Outcome::Done { is_repeated: false, .. }) = (command, &outcome) {
+            if let (Command::Execute { operation, .. }, Applied::Done { is_repeated: false, .. }) = (command, &outcome) {
                 execute(&mut model, operation);
             }
         }

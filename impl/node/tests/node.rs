@@ -8,8 +8,10 @@ use raftlab_core::{
     Change, Config, Features, Message, NodeId, Request, Sequence, SessionId, Span, Time, Voters,
 };
 use raftlab_node::disk::MemoryDisk;
-use raftlab_node::kv::{Bytes, Command, Operation, Outcome, Response, Store};
-use raftlab_node::node::{self, Event, Node, Output, Reply, RequestId, Settings, UNCOMMITTED_MAX, WAIT_MAX};
+use raftlab_node::kv::{Applied, Bytes, Command, Operation, Response, Store};
+use raftlab_node::node::{
+    self, Node, NodeInput, Output, Reply, RequestId, Settings, UNCOMMITTED_MAX, WAIT_MAX,
+};
 use raftlab_node::replica::{Batch, DiskIo};
 use raftlab_node::timers::Timing;
 use raftlab_node::wal::{Identity, Wal};
@@ -130,7 +132,7 @@ impl World {
         }
         if let Some(store) = output.snapshot {
             let (through, state) = (store.applied().index, store.snapshot().into());
-            self.step(id, Event::Snapshot { through, state });
+            self.step(id, NodeInput::Snapshot { through, state });
         }
         self.begin_write(id);
     }
@@ -147,7 +149,7 @@ impl World {
         }
     }
 
-    fn step(&mut self, id: NodeId, event: Event) {
+    fn step(&mut self, id: NodeId, event: NodeInput) {
         let now = self.now;
         let Some(process) = &mut self.servers.get_mut(&id).unwrap().process else { return };
         let output = process.node.step(now, event).unwrap();
@@ -178,7 +180,7 @@ impl World {
                 if self.servers[&to].process.as_ref().is_some_and(waits) {
                     self.network.push((self.now.after(Span(MS)), from, to, message));
                 } else {
-                    self.step(to, Event::Receive { from, message });
+                    self.step(to, NodeInput::Receive { from, message });
                 }
             }
             (_, _, Some((_, id))) => {
@@ -219,7 +221,7 @@ impl World {
     /// Sends a request to a server, and does not wait for the reply.
     fn begin(&mut self, server: NodeId, request: node::Request) -> RequestId {
         self.request_id += 1;
-        self.step(server, Event::Request(RequestId(self.request_id), request));
+        self.step(server, NodeInput::Request(RequestId(self.request_id), request));
         RequestId(self.request_id)
     }
 
@@ -238,7 +240,7 @@ impl World {
         if !self.servers[&leader].process.as_ref()?.node.replica().accepts_input() {
             return None;
         }
-        self.step(leader, Event::Request(request_id, request));
+        self.step(leader, NodeInput::Request(request_id, request));
         for _ in 0..20 {
             self.run(Span(10 * MS));
             if let Some(reply) = self.replies.remove(&request_id) {
@@ -273,7 +275,7 @@ fn put(session: SessionId, sequence: u64, key: &str, value: u64) -> node::Reques
 /// was acknowledged. Returns how many snapshots were taken and installed.
 fn run_with_faults(seed: u64, disk_io: DiskIo) -> (u64, u64) {
     let mut world = World::new(seed, disk_io);
-    let Reply::Done(_, Outcome::Opened(session)) = world.retry(&node::Request::Execute(Command::Open)) else {
+    let Reply::Done(_, Applied::Opened(session)) = world.retry(&node::Request::Execute(Command::Open)) else {
         panic!("no session was opened")
     };
     for count in 1..=60 {
@@ -286,7 +288,7 @@ fn run_with_faults(seed: u64, disk_io: DiskIo) -> (u64, u64) {
             world.start(id);
         }
         let done = world.retry(&put(session, count, "count", count));
-        let Reply::Done(_, Outcome::Done { response: Response::Done { existed, .. }, .. }) = done else {
+        let Reply::Done(_, Applied::Done { response: Response::Done { existed, .. }, .. }) = done else {
             panic!("seed {seed}: {done:?}")
         };
         assert_eq!(existed, count > 1, "seed {seed}: not executed exactly once");
@@ -297,7 +299,7 @@ fn run_with_faults(seed: u64, disk_io: DiskIo) -> (u64, u64) {
     }
     world.is_healthy = true;
     let added = world.retry(&node::Request::Change(Change::AddLearner(NodeId(4))));
-    assert!(matches!(added, Reply::Done(_, Outcome::Nothing)), "seed {seed}: {added:?}");
+    assert!(matches!(added, Reply::Done(_, Applied::Nothing)), "seed {seed}: {added:?}");
     world.run(Span(2000 * MS));
     assert!(
         world.waiting().iter().all(|count| *count == 0),

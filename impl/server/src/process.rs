@@ -46,7 +46,7 @@ use raftlab_node::disk::{Directory, SharedDiskFault, create_durably};
 use raftlab_node::event::EventKind;
 use raftlab_node::journal::Journal;
 use raftlab_node::kv::Store;
-use raftlab_node::node::{Event, Node, Output, Reply, Request, Settings};
+use raftlab_node::node::{Node, NodeInput, Output, Reply, Request, Settings};
 use raftlab_node::peers::{Address, Peers, server_name};
 use raftlab_node::replica::{DiskIo, Observer, Written};
 use raftlab_node::status::Status;
@@ -150,7 +150,7 @@ enum Input {
     Message(NodeId, Message),
     Request(Request, Respond),
     Written(Result<Written, WriteError>),
-    Snapshot(Event),
+    Snapshot(NodeInput),
     Amnesia(Amnesia),
     Pause(Duration),
     ElectionTimeout,

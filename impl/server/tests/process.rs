@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use raftlab_core::{Config, Features, NodeId, Request, Sequence, SessionId, Span, Voters};
 use raftlab_node::chaos::{ChaosRequest, DiskFault};
-use raftlab_node::kv::{Bytes, Command, Operation, Outcome};
+use raftlab_node::kv::{Applied, Bytes, Command, Operation};
 use raftlab_node::node::{self, Reply, Settings};
 use raftlab_node::peers::{Address, Peers};
 use raftlab_node::replica::DiskIo;
@@ -141,13 +141,13 @@ fn put(session: SessionId, sequence: u64) -> node::Request {
 
 fn count_through_restarts(parent: &Path, disk_io: DiskIo, name: &str) {
     let mut cluster = Cluster::start(parent, name, disk_io, 50);
-    let Reply::Done(_, Outcome::Opened(session)) = cluster.request(&node::Request::Execute(Command::Open))
+    let Reply::Done(_, Applied::Opened(session)) = cluster.request(&node::Request::Execute(Command::Open))
     else {
         panic!("no session")
     };
     for count in 1..=200 {
         let done = cluster.request(&put(session, count));
-        assert!(matches!(done, Reply::Done(_, Outcome::Done { .. })), "{done:?}");
+        assert!(matches!(done, Reply::Done(_, Applied::Done { .. })), "{done:?}");
         if count % 70 == 0 {
             let leader = cluster.leader().unwrap_or(1);
             cluster.stop_one(leader);
@@ -334,7 +334,7 @@ fn waiting_clients_are_released_when_the_server_stops() {
 fn throughput() {
     for clients in [1_u64, 16, 256] {
         let cluster = Cluster::start(&std::env::temp_dir(), "speed", DiskIo::Parallel, 100_000);
-        let Reply::Done(_, Outcome::Opened(session)) =
+        let Reply::Done(_, Applied::Opened(session)) =
             cluster.request(&node::Request::Execute(Command::Open))
         else {
             panic!("no session")

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 
 use raftlab_core::{
-    Command, Entry, Index, Names, NodeId, Outcome, Payload, Request, Sequence, SessionId, Sessions,
+    Command, Entry, Index, Names, NodeId, Payload, Request, Sequence, SessionId, SessionOutcome, Sessions,
 };
 
 use crate::host_bug::HostBug;
@@ -102,7 +102,7 @@ impl StateMachine {
             executed.push((command.clone(), at));
             at
         });
-        if let Outcome::Executed(response) | Outcome::Repeated(response) = outcome {
+        if let SessionOutcome::Executed(response) | SessionOutcome::Repeated(response) = outcome {
             self.answered.push((at, *response));
         }
     }

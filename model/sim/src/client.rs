@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use raftlab_core::{Change, NodeId, Request, Sequence, SessionId, Span, Time};
-use raftlab_node::kv::{Bytes, Command, Operation, Outcome, Response};
+use raftlab_node::kv::{Applied, Bytes, Command, Operation, Response};
 use raftlab_node::node::{self, Reply};
 use raftlab_node::retry::{FailedAttempt, NextServer, Retry, Step};
 use rand_chacha::ChaCha8Rng;
@@ -147,7 +147,7 @@ impl ClientRequest {
     /// Returns the final response to this request, if `reply` settles it.
     fn final_response(&self, reply: &Reply) -> Option<ClientResponse> {
         Some(match reply {
-            Reply::Done(_, Outcome::Done { response, .. }) => ClientResponse::Done(response.clone()),
+            Reply::Done(_, Applied::Done { response, .. }) => ClientResponse::Done(response.clone()),
             Reply::Done(..) if self.reconfigures() => ClientResponse::Changed,
             Reply::Transferring(to) if *self == ClientRequest::Transfer(*to) => ClientResponse::Changed,
             Reply::Value(pair) => ClientResponse::Value(pair.as_ref().map(|pair| pair.value.clone())),
@@ -274,7 +274,7 @@ impl Client {
         let is_change = !matches!(request.request, ClientRequest::Get(_) | ClientRequest::GetStale(_));
         // The reason for a failed attempt, whether it may have taken effect, and the leader, if the reply names one.
         let (last_failure, may_be_done, leader) = match result {
-            AttemptResult::Reply(Reply::Done(_, Outcome::Opened(session))) => {
+            AttemptResult::Reply(Reply::Done(_, Applied::Opened(session))) => {
                 self.session = Some((*session, 0));
                 return self.ask(servers, now);
             }

@@ -11,7 +11,7 @@ use raftlab_node::chaos::{DiskFault, Fault, FaultCounters};
 use raftlab_node::disk::MemoryDisk;
 use raftlab_node::event::EventKind;
 use raftlab_node::kv::Store;
-use raftlab_node::node::{Event, Output, Reply, Request, RequestId};
+use raftlab_node::node::{NodeInput, Output, Reply, Request, RequestId};
 use raftlab_node::status::Status;
 use raftlab_node::syncs::SyncDurations;
 use raftlab_node::wire::{Received, coalesce};
@@ -57,8 +57,8 @@ pub struct Incarnation {
 /// An input for the core.
 #[derive(Debug)]
 pub enum Input {
-    /// Event for the node.
-    Event(Event),
+    /// Input for the node.
+    Node(NodeInput),
     /// Message that a host bug checked on arrival and then postponed, with its sender.
     Deferred(NodeId, Message),
     /// Proof that this server has lost data.
@@ -169,7 +169,7 @@ impl Incarnation {
         };
         match checked {
             Ok(is_intact) => {
-                Some(Input::Event(Event::Receive { from, message: message.filter(|_| is_intact)? }))
+                Some(Input::Node(NodeInput::Receive { from, message: message.filter(|_| is_intact)? }))
             }
             Err(proof) => Some(Input::Amnesia(proof)),
         }
@@ -266,11 +266,11 @@ impl Incarnation {
         input: Input,
         now: Time,
         mut write_time: impl FnMut() -> Span,
-    ) -> Result<Option<Event>, Amnesia> {
+    ) -> Result<Option<NodeInput>, Amnesia> {
         let raft = self.host.node.replica().raft();
         Ok(match input {
             Input::Amnesia(proof) => return Err(proof),
-            Input::Event(Event::Receive { from, mut message }) => {
+            Input::Node(NodeInput::Receive { from, mut message }) => {
                 self.bugs.corrupt_message(raft, &mut message);
                 if self.bugs.postpones(raft, from, &message) {
                     self.out.deferred.push((write_time(), Input::Deferred(from, message)));
@@ -280,26 +280,26 @@ impl Incarnation {
                     self.replaces =
                         replaced_after(raft, &message).map(|behind| (now.after(write_time()), behind));
                 }
-                Some(Event::Receive { from, message })
+                Some(NodeInput::Receive { from, message })
             }
-            Input::Event(event) => Some(event),
+            Input::Node(event) => Some(event),
             Input::Deferred(from, mut message) => {
                 self.bugs.skip_check(raft, &mut message);
-                Some(Event::Receive { from, message })
+                Some(NodeInput::Receive { from, message })
             }
             Input::Request(client, attempt, mut ask) => {
                 self.bugs.corrupt_request(&mut ask);
                 self.request_id += 1;
                 self.tickets.insert(RequestId(self.request_id), (client, attempt));
-                Some(Event::Request(RequestId(self.request_id), ask))
+                Some(NodeInput::Request(RequestId(self.request_id), ask))
             }
         })
     }
 
     /// Passes an event to the core, and then the messages that a host bug injects.
-    fn step(&mut self, local: Time, event: Event) -> Result<(), EndError> {
+    fn step(&mut self, local: Time, event: NodeInput) -> Result<(), EndError> {
         let heard = match &event {
-            Event::Receive { from, message } if self.bugs.injects_messages() => {
+            NodeInput::Receive { from, message } if self.bugs.injects_messages() => {
                 Some((self.host.node.replica().raft().clone(), *from, message.clone()))
             }
             _ => None,
@@ -310,7 +310,7 @@ impl Incarnation {
         for (from, message) in
             self.bugs.inject_messages(&before, self.host.node.replica().raft(), (from, &message))
         {
-            let output = self.host.node.step(local, Event::Receive { from, message })?;
+            let output = self.host.node.step(local, NodeInput::Receive { from, message })?;
             self.carry_out(output);
         }
         Ok(())
@@ -352,7 +352,7 @@ impl Incarnation {
             if let Some(operations) = killed_after { self.host.kill(operations) } else { self.host.stop() };
         let asked = self.inbox.into_iter().filter_map(|input| match input {
             Input::Request(client, attempt, _) => Some((client, attempt)),
-            Input::Event(_) | Input::Deferred(..) | Input::Amnesia(_) => None,
+            Input::Node(_) | Input::Deferred(..) | Input::Amnesia(_) => None,
         });
         (disk, self.tickets.into_values().chain(asked).collect())
     }

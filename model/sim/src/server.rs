@@ -310,7 +310,7 @@ impl Server {
         let Some(incarnation) = &mut self.incarnation else { return false };
         match incarnation.enqueue(input) {
             Ok(()) => return true,
-            Err(Input::Event(_) | Input::Deferred(..) | Input::Amnesia(_)) => self.traffic.overflowed(),
+            Err(Input::Node(_) | Input::Deferred(..) | Input::Amnesia(_)) => self.traffic.overflowed(),
             Err(Input::Request(..)) => self.refused += 1,
         }
         false

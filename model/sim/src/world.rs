@@ -12,8 +12,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use raftlab_core::{Config, NodeId, Span, Time};
-use raftlab_node::event::{self, EventKind};
-use raftlab_node::node::{Event, Request};
+use raftlab_node::event::{Event, EventKind};
+use raftlab_node::node::{NodeInput, Request};
 use raftlab_node::queue::Queue;
 use raftlab_node::status::Status;
 use raftlab_node::wire::Received;
@@ -45,7 +45,7 @@ pub struct World {
     rng: ChaCha8Rng,
     servers: BTreeMap<NodeId, Server>,
     clients: Clients,
-    notes: Vec<event::Event>,
+    notes: Vec<Event>,
     watch: Box<dyn WorldObserver>,
     fingerprint: DefaultHasher,
     events: u64,
@@ -160,7 +160,7 @@ impl World {
     }
 
     /// Returns what has happened at the servers since the last call. Their times are virtual.
-    pub fn take_events(&mut self) -> Vec<event::Event> {
+    pub fn take_events(&mut self) -> Vec<Event> {
         std::mem::take(&mut self.notes)
     }
 
@@ -391,7 +391,7 @@ impl World {
         if let Some(store) = snapshot {
             let (through, state) = (store.applied().index, store.snapshot().into());
             let took = self.physics.snapshot.draw(&mut self.rng);
-            deferred.push((took, Input::Event(Event::Snapshot { through, state })));
+            deferred.push((took, Input::Node(NodeInput::Snapshot { through, state })));
             self.note(id, EventKind::Snapshot { through: through.0 });
         }
         for (took, input) in deferred {
@@ -416,7 +416,7 @@ impl World {
     fn note(&mut self, server: NodeId, kind: EventKind) {
         let node = self.servers.get(&server).and_then(Server::node);
         let term = node.map(|node| node.replica().raft().term()).unwrap_or_default();
-        self.notes.push(event::Event { unix_us: self.now.0, server: server.to_string(), term: term.0, kind });
+        self.notes.push(Event { unix_us: self.now.0, server: server.to_string(), term: term.0, kind });
     }
 }
 

@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use clap::{Parser, ValueEnum};
-use raftlab_client::client::{Client, EndpointError, Failure, Options, Reason};
+use raftlab_client::client::{Client, EndpointError, RequestError, Options, Reason};
 use raftlab_client::load::{self, Limits, Target};
 use raftlab_node::api::Code;
 use raftlab_node::load::{Mix, Plan};
@@ -78,7 +78,7 @@ enum System {
 struct Connection(Etcd, SocketAddr);
 
 impl Target for Connection {
-    async fn operate(&mut self, key: &str, action: &Action) -> Result<Outcome, Failure> {
+    async fn operate(&mut self, key: &str, action: &Action) -> Result<Outcome, RequestError> {
         let Connection(etcd, server) = self;
         let reason = |status: tonic::Status| {
             let code = match status.code() {
@@ -93,11 +93,11 @@ impl Target for Connection {
         };
         match action {
             Action::Put(value) => {
-                etcd.put(key, value).await.map_err(reason).map_err(Failure::Unknown)?;
+                etcd.put(key, value).await.map_err(reason).map_err(RequestError::Unknown)?;
                 Ok(Outcome::Done)
             }
             Action::Get => {
-                let exists = etcd.get(key).await.map_err(reason).map_err(Failure::NotDone)?;
+                let exists = etcd.get(key).await.map_err(reason).map_err(RequestError::NotDone)?;
                 // The benchmark does not need the value itself.
                 Ok(Outcome::Read(exists.then(String::new)))
             }

@@ -244,7 +244,7 @@ impl Run {
         let id = at.id;
         match record {
             Record::CoreStart(start) => self.start(at, &start),
-            Record::Step(taken, Some(outcome)) => self.step(at, taken, RecordedOutcome::Outcome(&outcome)),
+            Record::Step(taken, Some(outcome)) => self.step(at, taken, RecordedOutcome::Digest(&outcome)),
             Record::Step(taken, None) => self.step(at, taken, RecordedOutcome::Unrecorded),
             Record::Unfinished(taken) => self.step(at, taken, RecordedOutcome::Panic),
             Record::Batch => {

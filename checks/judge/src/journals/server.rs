@@ -11,7 +11,7 @@ use raftlab_core::{
     Write,
 };
 use raftlab_model::{self as model, AppliedHistory, Ghosts, Observed, panic_message};
-use raftlab_node::journal::{CoreStart, Outcome, Step};
+use raftlab_node::journal::{CoreStart, Step, StepDigest};
 
 use super::state_machine::StateMachine;
 
@@ -50,7 +50,7 @@ pub struct Divergence {
 #[derive(Clone, Copy, Debug)]
 pub enum RecordedOutcome<'a> {
     /// Fingerprint of the output.
-    Outcome(&'a Outcome),
+    Digest(&'a StepDigest),
     /// No output was recorded: a simulated server runs the same build of the core as the replay.
     Unrecorded,
     /// Panic of the process.
@@ -219,7 +219,7 @@ impl Server {
         })?;
         match recorded {
             RecordedOutcome::Panic => return Err("the process panicked, but the core does not".into()),
-            RecordedOutcome::Outcome(recorded) => compare(recorded, &self.raft, &effects, scratch)?,
+            RecordedOutcome::Digest(recorded) => compare(recorded, &self.raft, &effects, scratch)?,
             RecordedOutcome::Unrecorded => {}
         }
         Ok(self.take(effects, finished))
@@ -297,23 +297,23 @@ fn recover(config: &Arc<Config>, start: &CoreStart) -> Result<(Raft, Effects), D
 
 /// Compares the outcome of a step with the recorded one.
 fn compare(
-    recorded: &Outcome,
+    recorded: &StepDigest,
     raft: &Raft,
     effects: &Effects,
     scratch: &mut Vec<u8>,
 ) -> Result<(), Divergence> {
-    let found = Outcome::of(raft, effects, scratch);
+    let found = StepDigest::of(raft, effects, scratch);
     if found == *recorded { Ok(()) } else { Err(difference(&found, recorded, raft, effects).into()) }
 }
 
 /// Describes how two outcomes differ, and what the core did instead.
-fn difference(found: &Outcome, recorded: &Outcome, raft: &Raft, effects: &Effects) -> String {
+fn difference(found: &StepDigest, recorded: &StepDigest, raft: &Raft, effects: &Effects) -> String {
     let parts = Part::ALL.into_iter().zip(found.parts.iter().zip(&recorded.parts));
     let mut differing: Vec<String> = Vec::new();
     for (part, _) in parts.filter(|(_, (found, recorded))| found != recorded) {
         differing.push(format!("the {} differ: the core produced {:?}", part.name(), effects.part(part)));
     }
-    let state = |outcome: &Outcome| (outcome.term, outcome.commit, outcome.last);
+    let state = |outcome: &StepDigest| (outcome.term, outcome.commit, outcome.last);
     if state(found) != state(recorded) {
         let shown = |(term, commit, last)| format!("term {term}, commitIndex {commit}, a log up to {last}");
         let (core, process) = (shown(state(found)), shown(state(recorded)));

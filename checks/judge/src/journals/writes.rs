@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashSet};
 
 use raftlab_core::{Entry, Payload, Sequence, SessionId};
-use raftlab_node::kv::{Bytes, Command, Operation, Outcome, Response, Store};
+use raftlab_node::kv::{Applied, Bytes, Command, Operation, Response, Store};
 
 use crate::history::LoggedWrite;
 
@@ -30,7 +30,7 @@ impl Writes {
         if self.keys.is_empty() {
             return;
         }
-        let (Outcome::Done { response, is_repeated: false }, Payload::Command(command)) =
+        let (Applied::Done { response, is_repeated: false }, Payload::Command(command)) =
             (self.store.apply(entry), &entry.payload)
         else {
             return;

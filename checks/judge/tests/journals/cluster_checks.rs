@@ -8,7 +8,7 @@ use raftlab_core::{
 };
 use raftlab_judge::journals::run::Run;
 use raftlab_judge::journals::{Journals, Options};
-use raftlab_node::journal::{CoreConfig, CoreStart, Outcome, Record};
+use raftlab_node::journal::{CoreConfig, CoreStart, Record, StepDigest};
 use raftlab_node::kv::Store;
 
 const N1: NodeId = NodeId(1);
@@ -17,7 +17,7 @@ const N1: NodeId = NodeId(1);
 fn run() -> Run {
     let config = Config::new(N1, initial_membership().voters().clone(), 1).unwrap();
     let (raft, effects) = Raft::recover(config.clone(), Durable::default());
-    let outcome = Some(Outcome::of(&raft, &effects, &mut Vec::new()));
+    let outcome = Some(StepDigest::of(&raft, &effects, &mut Vec::new()));
     let start =
         CoreStart { real_time: 0, config: CoreConfig::of(&config), durable: Durable::default(), outcome };
     let journals = BTreeMap::from([(N1, vec![vec![Record::CoreStart(start.into())]])]);

@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::Path;
 
-use raftlab_node::journal::{Outcome, Step};
+use raftlab_node::journal::{Step, StepDigest};
 
 const FILE_HEAD: usize = 72;
 const HEAD: usize = 12;
@@ -47,11 +47,11 @@ impl Forged {
     }
 
     /// Changes a step and its outcome.
-    pub fn edit_step(&mut self, record: usize, edit: impl FnOnce(&mut Step, &mut Outcome)) {
+    pub fn edit_step(&mut self, record: usize, edit: impl FnOnce(&mut Step, &mut StepDigest)) {
         let payload = &mut self.payloads[record];
         assert_eq!(payload[0], 2, "record {record} is not a step");
         let (mut step, rest) = postcard::take_from_bytes::<Step>(&payload[1..]).unwrap();
-        let mut outcome = postcard::from_bytes::<Outcome>(rest).unwrap();
+        let mut outcome = postcard::from_bytes::<StepDigest>(rest).unwrap();
         edit(&mut step, &mut outcome);
         *payload = postcard::to_extend(&outcome, postcard::to_extend(&step, vec![2]).unwrap()).unwrap();
     }

@@ -11,7 +11,7 @@ use raftlab_core::{Config, Durable, Message, NodeId, Rule, Span, Time, Voters};
 use raftlab_judge::journals::{IncarnationId, Options, Report};
 use raftlab_node::journal::Journal;
 use raftlab_node::kv::Store;
-use raftlab_node::node::{Event, Node, Output, Request, RequestId, Settings};
+use raftlab_node::node::{Node, NodeInput, Output, Request, RequestId, Settings};
 use raftlab_node::replica::DiskIo;
 use raftlab_node::timers::Timing;
 use raftlab_node::wal::Identity;
@@ -148,7 +148,7 @@ impl ManualCluster {
         self.carry_out(id, output);
     }
 
-    pub fn event(&mut self, id: u64, event: Event) {
+    pub fn event(&mut self, id: u64, event: NodeInput) {
         let now = self.tick();
         let output = self.processes.get_mut(&id).unwrap().node.step(now, event).unwrap();
         self.carry_out(id, output);
@@ -156,7 +156,7 @@ impl ManualCluster {
 
     /// Kills the server after its disk has written the effects of an event, but before the server gets the
     /// confirmation.
-    pub fn crash_in_write(&mut self, id: u64, event: Event) {
+    pub fn crash_in_write(&mut self, id: u64, event: NodeInput) {
         let now = self.tick();
         let Process { node, journal } = self.processes.get_mut(&id).unwrap();
         drop(node.step(now, event).unwrap());
@@ -168,7 +168,7 @@ impl ManualCluster {
     }
 
     /// Passes an event to a server, whose core must panic. Its process ends without closing the journal.
-    pub fn panic_on(&mut self, id: u64, event: Event) {
+    pub fn panic_on(&mut self, id: u64, event: NodeInput) {
         let now = self.tick();
         let mut process = self.processes.remove(&id).unwrap();
         let result = catch_unwind(AssertUnwindSafe(|| drop(process.node.step(now, event))));
@@ -176,7 +176,7 @@ impl ManualCluster {
     }
 
     pub fn request(&mut self, id: u64, request: Request) {
-        self.event(id, Event::Request(RequestId(0), request));
+        self.event(id, NodeInput::Request(RequestId(0), request));
     }
 
     /// Delivers all messages from `from` to `to`, but not the replies.
@@ -186,7 +186,7 @@ impl ManualCluster {
         self.messages = later;
         assert!(!now.is_empty(), "n{from} has sent nothing to n{to}");
         for (from, to, message) in now {
-            self.event(to, Event::Receive { from: NodeId(from), message });
+            self.event(to, NodeInput::Receive { from: NodeId(from), message });
         }
     }
 
@@ -208,9 +208,9 @@ impl ManualCluster {
         self.processes[&id].node.replica().raft().is_leader()
     }
 
-    pub fn snapshot(&self, id: u64) -> Event {
+    pub fn snapshot(&self, id: u64) -> NodeInput {
         let store = self.processes[&id].node.store();
-        Event::Snapshot { through: store.applied().index, state: store.snapshot().into() }
+        NodeInput::Snapshot { through: store.applied().index, state: store.snapshot().into() }
     }
 }
 

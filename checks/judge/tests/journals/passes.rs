@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use raftlab_core::NodeId;
 use raftlab_judge::journals::When;
-use raftlab_node::node::Event;
+use raftlab_node::node::NodeInput;
 use raftlab_node::replica::DiskIo;
 
 use super::manual_cluster::ManualCluster;
@@ -55,7 +55,7 @@ fn a_disk_may_contain_an_unconfirmed_write() {
     let mut cluster = ManualCluster::new(&dir, 3, None);
     cluster.election_timeout(2);
     let (_, _, message) = cluster.messages.remove(0);
-    cluster.crash_in_write(1, Event::Receive { from: NodeId(2), message });
+    cluster.crash_in_write(1, NodeInput::Receive { from: NodeId(2), message });
     assert_eq!(
         cluster.disks[&1].voted_for,
         Some(NodeId(2)),

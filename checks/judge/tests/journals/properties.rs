@@ -8,7 +8,7 @@ use raftlab_judge::journals::applied_log::AppliedLog;
 use raftlab_judge::journals::properties::{CheckedProperty, MOMENTS, PropertyChecks, When};
 use raftlab_judge::journals::server::Server;
 use raftlab_model::{AppliedHistory, Check, Property};
-use raftlab_node::journal::{CoreConfig, CoreStart, Outcome};
+use raftlab_node::journal::{CoreConfig, CoreStart, StepDigest};
 
 #[test]
 fn every_listed_moment_is_that_of_a_property() {
@@ -21,7 +21,7 @@ fn every_listed_moment_is_that_of_a_property() {
 fn single_server() -> Server {
     let config = Config::new(NodeId(1), Voters::new([NodeId(1)]), 1).unwrap();
     let (raft, effects) = Raft::recover(config.clone(), Durable::default());
-    let outcome = Some(Outcome::of(&raft, &effects, &mut Vec::new()));
+    let outcome = Some(StepDigest::of(&raft, &effects, &mut Vec::new()));
     let start =
         CoreStart { real_time: 0, config: CoreConfig::of(&config), durable: Durable::default(), outcome };
     Server::start(&config.into(), &start).unwrap().0

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use raftlab_core::{Body, Durable, Input, Lease, Message, NodeId, Part, ReadMode, Span, Term};
 use raftlab_judge::journals::{Options, Report};
-use raftlab_node::journal::{CoreConfig, Outcome};
-use raftlab_node::node::Event;
+use raftlab_node::journal::{CoreConfig, StepDigest};
+use raftlab_node::node::NodeInput;
 
 use super::forge::Forged;
 use super::manual_cluster::{ManualCluster, single_server, three_servers};
@@ -206,7 +206,7 @@ fn a_forged_vote_is_found() {
     let mut cluster = ManualCluster::new(&dir, 3, None);
     cluster.election_timeout(1);
     let message = Message { term: Term(1), body: Body::VoteReply { granted: true } };
-    cluster.event(1, Event::Receive { from: NodeId(3), message });
+    cluster.event(1, NodeInput::Receive { from: NodeId(3), message });
     assert!(cluster.is_leader(1));
     let report = cluster.end();
     assert_finding(
@@ -279,7 +279,7 @@ fn with_start(name: &str, edit: impl FnOnce(&mut CoreConfig, &mut Durable)) -> R
     let mut forged = Forged::read(&path);
     let ((real_time, mut config, mut disk), rest) =
         postcard::take_from_bytes::<Start>(&forged.payloads[0][1..]).unwrap();
-    let mut outcome: Outcome = postcard::from_bytes(rest).unwrap();
+    let mut outcome: StepDigest = postcard::from_bytes(rest).unwrap();
     edit(&mut config, &mut disk);
     (outcome.term, outcome.last) = (disk.term, disk.log.last());
     let start = postcard::to_extend(&(real_time, config, disk), vec![1]).unwrap();
@@ -444,10 +444,10 @@ fn a_run_without_a_leader_is_vacuous() {
 fn a_snapshot_that_differs_from_the_state_machine_is_found() {
     let dir = scratch("snapshot");
     let mut cluster = three_servers(&dir);
-    let Event::Snapshot { through, state } = cluster.snapshot(1) else { panic!("no snapshot") };
+    let NodeInput::Snapshot { through, state } = cluster.snapshot(1) else { panic!("no snapshot") };
     let mut changed = state.to_vec();
     *changed.last_mut().unwrap() ^= 1;
-    cluster.event(1, Event::Snapshot { through, state: changed.into() });
+    cluster.event(1, NodeInput::Snapshot { through, state: changed.into() });
     let report = cluster.end();
     assert_finding(&report, VIOLATED, "VIOLATED snapshots match the state machine: n1, incarnation 1");
     let dir = scratch("snapshot-true");

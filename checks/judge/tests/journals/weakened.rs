@@ -3,7 +3,7 @@
 
 use raftlab_core::{Body, Message, NodeId, Rule};
 use raftlab_judge::journals::Options;
-use raftlab_node::node::Event;
+use raftlab_node::node::NodeInput;
 
 use super::manual_cluster::ManualCluster;
 use super::world::{
@@ -203,7 +203,7 @@ fn a_panic_is_a_violation_only_if_the_core_panics_too() {
     assert_eq!(cluster.commit(2), 2);
     cluster.event(2, cluster.snapshot(2));
     let (_, _, message) = late[0].clone();
-    cluster.panic_on(2, Event::Receive { from: NodeId(1), message });
+    cluster.panic_on(2, NodeInput::Receive { from: NodeId(1), message });
     let report = cluster.end();
     assert_finding(&report, DIVERGED, "the process panicked, but the core does not");
     let report = cluster.validate(Some(rule));

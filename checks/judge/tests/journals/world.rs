@@ -10,7 +10,7 @@ use raftlab_judge::journals::{FindingKind, IncarnationId, Journals, Options, Rep
 use raftlab_node::disk::MemoryDisk;
 use raftlab_node::journal::Journal;
 use raftlab_node::kv::{Command, Operation, Store};
-use raftlab_node::node::{Event, Node, Output, Reply, Request, RequestId, Settings};
+use raftlab_node::node::{Node, NodeInput, Output, Reply, Request, RequestId, Settings};
 use raftlab_node::replica::{Batch, DiskIo};
 use raftlab_node::timers::Timing;
 use raftlab_node::wal::{Identity, Wal};
@@ -181,7 +181,7 @@ impl World {
         self.replies.extend(output.replies);
         if let Some(store) = output.snapshot {
             let (through, state) = (store.applied().index, store.snapshot().into());
-            self.step(id, Event::Snapshot { through, state });
+            self.step(id, NodeInput::Snapshot { through, state });
         }
         let write_time = if self.is_healthy { MS } else { 1 + self.below(30 * MS) };
         let done = self.now.after(Span(write_time));
@@ -192,7 +192,7 @@ impl World {
         }
     }
 
-    fn step(&mut self, id: NodeId, event: Event) {
+    fn step(&mut self, id: NodeId, event: NodeInput) {
         let now = self.now;
         let Some(process) = self.processes.get_mut(&id) else { return };
         let output = process.node.step(now, event).unwrap();
@@ -224,7 +224,7 @@ impl World {
                 if self.processes.get(&to).is_some_and(|process| !is_free(process)) {
                     self.network.push((self.now.after(Span(MS)), from, to, message));
                 } else {
-                    self.step(to, Event::Receive { from, message });
+                    self.step(to, NodeInput::Receive { from, message });
                 }
             }
             (_, _, Some((_, id))) => {
@@ -257,7 +257,7 @@ impl World {
         if !self.processes[&leader].node.replica().accepts_input() {
             return None;
         }
-        self.step(leader, Event::Request(request_id, request));
+        self.step(leader, NodeInput::Request(request_id, request));
         for _ in 0..20 {
             self.run(10);
             if let Some(reply) = self.replies.remove(&request_id) {
@@ -272,7 +272,7 @@ impl World {
         self.request_id += 1;
         let request_id = RequestId(self.request_id);
         if let Some(leader) = self.leader() {
-            self.step(leader, Event::Request(request_id, request));
+            self.step(leader, NodeInput::Request(request_id, request));
         }
     }
 

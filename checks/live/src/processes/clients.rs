@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use raftlab_client::client::{Failure as RequestFailure, Options};
+use raftlab_client::client::{Options, RequestError};
 use raftlab_client::load::{self, Limits, Running, Target};
 use raftlab_core::NodeId;
 use raftlab_units::Failure;
@@ -112,6 +112,6 @@ async fn supervise<S: System>(processes: Processes<S>, mut running: Running, tal
 }
 
 /// Returns the outcome of a write.
-pub fn written(written: Result<(), RequestFailure>) -> Answer {
+pub fn written(written: Result<(), RequestError>) -> Answer {
     load::outcome(written.map(|()| Outcome::Done))
 }

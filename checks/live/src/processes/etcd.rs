@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use fs_err as fs;
 use parking_lot::Mutex;
-use raftlab_client::client::{Failure as RequestFailure, HttpRequest, Options, Server as Connection};
+use raftlab_client::client::{HttpRequest, Options, RequestError, Server as Connection};
 use raftlab_core::{Membership, NodeId, Voters};
 use raftlab_judge::history::Outcome;
 use raftlab_node::api::{Member, Members, PeerStatus, Standing, StatusDocument};
@@ -435,7 +435,7 @@ async fn change(
     processes: &Processes<Etcd>,
     client: &mut EtcdClient,
     proposal: Proposal,
-) -> Result<(), RequestFailure> {
+) -> Result<(), RequestError> {
     let (Proposal::Add(name) | Proposal::Promote(name) | Proposal::Remove(name) | Proposal::MoveLeader(name)) =
         proposal;
     let servers = processes.servers().clone();

@@ -7,7 +7,7 @@ use raftlab_node::api::Code;
 
 /// Error of a request that may change something. Together with success, these are all possible outcomes.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Failure {
+pub enum RequestError {
     /// The request had no effect, and never will.
     #[error("the request failed and had no effect: {0}")]
     NotDone(Reason),
@@ -67,18 +67,18 @@ pub enum Reason {
     },
 }
 
-impl Failure {
+impl RequestError {
     /// Returns why the request failed. After several attempts, this is the reason of the most relevant one.
     pub fn reason(&self) -> &Reason {
         match self {
-            Failure::NotDone(reason) | Failure::Unknown(reason) => reason,
+            RequestError::NotDone(reason) | RequestError::Unknown(reason) => reason,
         }
     }
 
     /// Returns only the reason. For a request that changes nothing, `NotDone` and `Unknown` mean the same.
     pub(crate) fn into_reason(self) -> Reason {
         match self {
-            Failure::NotDone(reason) | Failure::Unknown(reason) => reason,
+            RequestError::NotDone(reason) | RequestError::Unknown(reason) => reason,
         }
     }
 }

@@ -11,7 +11,7 @@ use raftlab_units::micros;
 use tokio::time::{Instant, sleep_until};
 
 use super::connection::{BODY_BYTES_MAX, Connection, HttpRequest};
-use super::outcome::{Failure, Reason};
+use super::outcome::{Reason, RequestError};
 use super::{Client, SERVERS_MAX};
 
 /// Extra time that the client waits beyond the server's timeout, so that the server's timeout error can still arrive.
@@ -37,7 +37,7 @@ impl Client {
     /// # Errors
     ///
     /// Returns an error if the request had no effect, or the outcome is unknown.
-    pub(super) async fn send(&mut self, request: &Request, deadline: Instant) -> Result<Bytes, Failure> {
+    pub(super) async fn send(&mut self, request: &Request, deadline: Instant) -> Result<Bytes, RequestError> {
         let began = Instant::now();
         let since = |at: Instant| Time(micros(at.saturating_duration_since(began)));
         self.retry.begin(since(deadline));
@@ -66,8 +66,8 @@ impl Client {
             }
             match step {
                 Step::Send | Step::Backoff(_) => reported = Some(reason),
-                Step::NotDone => return Err(Failure::NotDone(reason)),
-                Step::Unknown => return Err(Failure::Unknown(reason)),
+                Step::NotDone => return Err(RequestError::NotDone(reason)),
+                Step::Unknown => return Err(RequestError::Unknown(reason)),
             }
         }
     }

@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::args::{AddArgs, MemberCommand};
 use super::{Context, try_again};
-use crate::client::{self, Client};
+use crate::client::{Client, RequestError};
 
 /// Time between two checks whether a learner has caught up, or leadership has moved.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -43,7 +43,7 @@ impl Context<'_> {
             match client.change(&MemberRequest::AddLearner { server: server.clone(), peer, http }).await {
                 Ok(members) => members,
                 // The request had no effect, and no promotion follows.
-                Err(failure @ client::Failure::NotDone(_)) if learner => return Err(failure.into()),
+                Err(failure @ RequestError::NotDone(_)) if learner => return Err(failure.into()),
                 // The server may be a learner despite the error: this request may have taken effect, or an earlier
                 // `member add` ended before the promotion. Then continue with the promotion.
                 Err(failure) => {

@@ -3,34 +3,34 @@
 use raftlab_node::api::Consistency;
 use raftlab_node::operation::{Action, Outcome};
 
-use crate::client::{Client, Failure};
+use crate::client::{Client, RequestError};
 
 /// One client of a key-value store, with its own connection. It handles one request at a time, and has its own
 /// timeout.
 pub trait Target: Send + 'static {
     /// Sends an operation, and waits for its outcome. A write is never repeated if it may have taken effect, unless the
-    /// system executes it only once. A read has no effect, so its error is always [`Failure::NotDone`].
+    /// system executes it only once. A read has no effect, so its error is always [`RequestError::NotDone`].
     fn operate(
         &mut self,
         key: &str,
         action: &Action,
-    ) -> impl Future<Output = Result<Outcome, Failure>> + Send;
+    ) -> impl Future<Output = Result<Outcome, RequestError>> + Send;
 }
 
 /// Returns the outcome of a request for a history, and why it failed or why its outcome is unknown.
-pub fn outcome(result: Result<Outcome, Failure>) -> (Outcome, Option<String>) {
+pub fn outcome(result: Result<Outcome, RequestError>) -> (Outcome, Option<String>) {
     match result {
         Ok(outcome) => (outcome, None),
-        Err(Failure::NotDone(reason)) => (Outcome::Failed, Some(reason.to_string())),
-        Err(Failure::Unknown(reason)) => (Outcome::Unknown, Some(reason.to_string())),
+        Err(RequestError::NotDone(reason)) => (Outcome::Failed, Some(reason.to_string())),
+        Err(RequestError::Unknown(reason)) => (Outcome::Unknown, Some(reason.to_string())),
     }
 }
 
 impl Target for Client {
-    async fn operate(&mut self, key: &str, action: &Action) -> Result<Outcome, Failure> {
+    async fn operate(&mut self, key: &str, action: &Action) -> Result<Outcome, RequestError> {
         match action {
             Action::Get => {
-                let read = self.get(key, Consistency::Linearizable).await.map_err(Failure::NotDone)?;
+                let read = self.get(key, Consistency::Linearizable).await.map_err(RequestError::NotDone)?;
                 Ok(Outcome::Read(read.value))
             }
             Action::Put(value) => self.put(key, value).await.map(|_| Outcome::Done),

@@ -52,7 +52,7 @@ pub enum Record {
     /// Start of the server process, with the settings and disk contents that the core started from.
     CoreStart(Box<CoreStart>),
     /// Input of the core, and a summary of its result. The summary is never `None` in a record read from a file.
-    Step(Step, Option<Outcome>),
+    Step(Step, Option<StepDigest>),
     /// The host handed all waiting writes to the disk, as one batch.
     Batch,
     /// Input in which the core panicked.
@@ -73,8 +73,8 @@ pub struct CoreStart {
     pub config: CoreConfig,
     /// Contents of the disk at the start.
     pub durable: Durable,
-    /// Outcome of recovery, if recorded.
-    pub outcome: Option<Outcome>,
+    /// Digest of recovery, if recorded.
+    pub outcome: Option<StepDigest>,
 }
 
 /// Input of the core, with its time.
@@ -103,7 +103,7 @@ pub struct CoreConfig {
 
 /// Summary of a core's state and effects after a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Outcome {
+pub struct StepDigest {
     /// crc32c of each [`Part`] of the effects, encoded in postcard. The order is that of [`Part::ALL`].
     pub parts: [u32; Part::ALL.len()],
     /// currentTerm.
@@ -142,15 +142,15 @@ impl CoreConfig {
     }
 }
 
-impl Outcome {
+impl StepDigest {
     /// Summarizes a step. `scratch` is a buffer for encoded effects.
-    pub fn of(raft: &Raft, effects: &Effects, scratch: &mut Vec<u8>) -> Outcome {
+    pub fn of(raft: &Raft, effects: &Effects, scratch: &mut Vec<u8>) -> StepDigest {
         let parts = Part::ALL.map(|part| {
             scratch.clear();
             put(scratch, &effects.part(part));
             crc32c::crc32c(scratch)
         });
-        Outcome { parts, term: raft.term(), commit: raft.commit(), last: raft.log().last() }
+        StepDigest { parts, term: raft.term(), commit: raft.commit(), last: raft.log().last() }
     }
 }
 

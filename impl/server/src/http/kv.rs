@@ -5,7 +5,7 @@ use axum::extract::State;
 use axum::response::Response as HttpResponse;
 use raftlab_core::{Index, Request, Sequence, SessionId};
 use raftlab_node::api::{Code, Consistency, KvRequest, Opened, SessionRequest, Swapped, Value, Written};
-use raftlab_node::kv::{Command, Operation, Outcome, Response};
+use raftlab_node::kv::{Applied, Command, Operation, Response};
 use raftlab_node::node::{self, Reply};
 use tracing::{Instrument, debug_span};
 
@@ -53,10 +53,10 @@ async fn answer(app: &App, request: KvRequest) -> Result<HttpResponse, ErrorResp
 }
 
 /// Converts the outcome of an applied command into a response.
-fn outcome_response(outcome: Outcome, is_swap: bool) -> Result<HttpResponse, ErrorResponse> {
+fn outcome_response(outcome: Applied, is_swap: bool) -> Result<HttpResponse, ErrorResponse> {
     match outcome {
-        Outcome::Opened(SessionId(Index(session))) => Ok(ok(&Opened { session })),
-        Outcome::Done { response, is_repeated: repeated } => Ok(match response {
+        Applied::Opened(SessionId(Index(session))) => Ok(ok(&Opened { session })),
+        Applied::Done { response, is_repeated: repeated } => Ok(match response {
             Response::Done { revision: Index(revision), .. } if is_swap => {
                 ok(&Swapped { swapped: true, revision, value: None, repeated })
             }
@@ -67,15 +67,15 @@ fn outcome_response(outcome: Outcome, is_swap: bool) -> Result<HttpResponse, Err
                 ok(&Swapped { swapped: false, revision: 0, value: value.as_ref().map(text), repeated })
             }
         }),
-        Outcome::Discarded => Err(error_response(
+        Applied::Discarded => Err(error_response(
             Code::Discarded,
             "the command took effect before, and its response was dropped because `unanswered` acknowledged it",
         )),
-        Outcome::Expired => Err(error_response(
+        Applied::Expired => Err(error_response(
             Code::Expired,
             "the session has expired: this attempt had no effect, but earlier ones may have had. Open a new session",
         )),
-        Outcome::Nothing | Outcome::AddressSet | Outcome::Invalid => {
+        Applied::Nothing | Applied::AddressSet | Applied::Invalid => {
             Err(error_response(Code::Malformed, "the state machine cannot decode the command"))
         }
     }

@@ -13,7 +13,7 @@ use raftlab_node::clock::{Clock, TRUE_RATE_PPM};
 use raftlab_node::event::EventKind;
 use raftlab_node::journal::Journal;
 use raftlab_node::kv::Command;
-use raftlab_node::node::{Event, Node, Output, Reply, Request, RequestId};
+use raftlab_node::node::{Node, NodeInput, Output, Reply, Request, RequestId};
 use raftlab_node::peers::{Address, Peers};
 use raftlab_node::replica::Batch;
 use raftlab_node::status::Status;
@@ -176,12 +176,12 @@ impl Core {
             }
             Input::Message(from, message) => {
                 self.transport.note_received(from, &message.body);
-                self.step(Event::Receive { from, message })?;
+                self.step(NodeInput::Receive { from, message })?;
             }
             Input::Request(request, respond) => {
                 self.request_id += 1;
                 self.clients.insert(RequestId(self.request_id), respond);
-                self.step(Event::Request(RequestId(self.request_id), request))?;
+                self.step(NodeInput::Request(RequestId(self.request_id), request))?;
             }
             Input::Amnesia(proof) => return Err(EndError::Amnesia(proof, self.address)),
             Input::Snapshot(event) => self.step(event)?,
@@ -196,7 +196,7 @@ impl Core {
         Ok(())
     }
 
-    fn step(&mut self, event: Event) -> Result<(), EndError> {
+    fn step(&mut self, event: NodeInput) -> Result<(), EndError> {
         let output = self.node.step(self.now(), event)?;
         self.collect(output);
         Ok(())
@@ -227,7 +227,7 @@ impl Core {
                 let (through, state) = (store.applied().index, store.snapshot().into());
                 shared.emit(term, EventKind::Snapshot { through: through.0 });
                 // This fails only if the process has ended meanwhile.
-                let _ = inputs.send(Input::Snapshot(Event::Snapshot { through, state }));
+                let _ = inputs.send(Input::Snapshot(NodeInput::Snapshot { through, state }));
             });
         }
     }
@@ -290,6 +290,6 @@ impl Core {
         }
         self.address_recorded_in = term;
         let note = Request::Execute(Command::Note { server: own, address: self.address });
-        self.step(Event::Request(OWN_REQUEST, note))
+        self.step(NodeInput::Request(OWN_REQUEST, note))
     }
 }

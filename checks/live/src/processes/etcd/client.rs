@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use raftlab_client::client::{Client, Failure as RequestFailure, HttpRequest, Options, Reason};
+use raftlab_client::client::{Client, HttpRequest, Options, Reason, RequestError};
 use raftlab_client::load::Target;
 use raftlab_judge::history::{Action, Outcome};
 use raftlab_node::api::{Code, ErrorDocument};
@@ -66,26 +66,26 @@ impl EtcdClient {
         path: &'static str,
         body: &Value,
         is_change: bool,
-    ) -> Result<T, RequestFailure> {
+    ) -> Result<T, RequestError> {
         let answer = self.0.request(HttpRequest::post(path, body), is_change).await?;
         let invalid = |_| Reason::InvalidResponse { server: self.0.server(), status: 200 };
-        serde_json::from_slice(&answer).map_err(invalid).map_err(RequestFailure::Unknown)
+        serde_json::from_slice(&answer).map_err(invalid).map_err(RequestError::Unknown)
     }
 
     /// Reads a key, either linearizably, or from the state machine of the server that answers.
-    pub(super) async fn get(&mut self, key: &str, is_local: bool) -> Result<Option<String>, RequestFailure> {
+    pub(super) async fn get(&mut self, key: &str, is_local: bool) -> Result<Option<String>, RequestError> {
         let body = json!({"key": encode(key), "serializable": is_local});
         self.send("/v3/kv/range", &body, false).await.map(Range::value)
     }
 }
 
 impl Target for EtcdClient {
-    async fn operate(&mut self, key: &str, action: &Action) -> Result<Outcome, RequestFailure> {
+    async fn operate(&mut self, key: &str, action: &Action) -> Result<Outcome, RequestError> {
         let encoded = encode(key);
         match action {
             Action::Get => {
                 let read = self.get(key, false).await;
-                read.map(Outcome::Read).map_err(|failure| RequestFailure::NotDone(failure.reason().clone()))
+                read.map(Outcome::Read).map_err(|failure| RequestError::NotDone(failure.reason().clone()))
             }
             Action::Put(value) => {
                 let body = json!({"key": encoded, "value": encode(value)});

@@ -2,9 +2,10 @@
 //! actions.
 
 use raftlab_checker::catalogue::{CHECKS, Scope};
+use raftlab_checker::gallery;
 use raftlab_checker::search::{Engine, Plan, SearchResult, search};
-use raftlab_explorer::Mode;
-use raftlab_model::Setup;
+use raftlab_explorer::{Mode, PROPERTIES_MAX};
+use raftlab_model::{Setup, WITNESSES, Witness};
 
 use crate::share::{Share, long_test};
 
@@ -58,3 +59,18 @@ fn explorer_and_stateright_agree(share: Share) {
     }
 }
 long_test!(explorer_and_stateright_agree);
+
+/// The explorer takes only 32 properties, so the model merges some. A violation must still have its own name.
+#[test]
+fn a_world_can_have_more_properties_than_the_explorer_takes() {
+    let entry =
+        gallery::all().find(|entry| entry.property == "matchIndex monotone").expect("the gallery has one");
+    let violated = |witnesses: &[&'static Witness]| {
+        let setup = Setup { focus: None, witnesses: witnesses.to_vec(), ..entry.setup() };
+        let violation = search("", setup, &Plan::default(), &|_| ()).expect("a search").violation;
+        violation.map(|violation| (violation.property.name, violation.story.steps.len()))
+    };
+    let few = violated(&[]);
+    assert!(few.is_some() && Setup::new(entry.bounds.clone()).judged().count() + 15 > PROPERTIES_MAX);
+    assert_eq!(violated(&WITNESSES[..15]), few);
+}

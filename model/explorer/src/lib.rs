@@ -102,7 +102,7 @@ mod store;
 pub mod tutorial {}
 
 pub use api::check::Vacuity;
-pub use api::error::{ACTORS_MAX, Error};
+pub use api::error::{ACTORS_MAX, Error, PROPERTIES_MAX};
 pub use api::explorer::{Explorer, explore};
 pub use api::report::{Coverage, Distribution, Level, Limit, PANIC, Progress, Report, SharedLevel, Spilled};
 pub use api::settings::{Cluster, Mode, Spill};

@@ -1,7 +1,7 @@
 //! Connection to `raftlab-explorer`: tells it what each property reads, and about budgets, dead messages and symmetry.
 
 use raftlab_core::Message;
-use raftlab_explorer::{Action, Permutation, Property as Explored, Reads, System};
+use raftlab_explorer::{Action, PROPERTIES_MAX, Permutation, Property as Explored, Reads, System};
 use stateright::Expectation;
 use stateright::actor::{ActorModel, Id};
 
@@ -26,11 +26,14 @@ impl System for RaftModel {
     }
 
     fn properties(&self) -> Vec<Explored<RaftModel>> {
-        self.setup
-            .judged()
-            .map(|property| explored(property, self.inner.actors.len()))
-            .chain(self.setup.witnesses.iter().map(|witness| witnessed(witness)))
-            .collect()
+        // Bounds that need the properties of several features can exceed the explorer's limit.
+        let is_crowded = self.setup.judged().count() + self.setup.witnesses.len() > PROPERTIES_MAX;
+        let (merged, single): (Vec<_>, Vec<_>) = self.setup.judged().partition(|property| {
+            is_crowded && matches!(property.check, Check::Step(_) | Check::Recovery(_) | Check::Core(_))
+        });
+        let single = single.into_iter().map(|property| explored(property, self.inner.actors.len()));
+        let witnesses = self.setup.witnesses.iter().map(|witness| witnessed(witness));
+        single.chain(is_crowded.then(|| all_of_steps(merged))).chain(witnesses).collect()
     }
 
     fn has_boundary(&self) -> bool {
@@ -139,6 +142,18 @@ fn explored(property: &'static Property, servers: usize) -> Explored<RaftModel> 
         }
     };
     Explored { expectation: Expectation::Always, name: property.name, reads }
+}
+
+/// Returns several step properties as one. A replay tells which of them is violated.
+fn all_of_steps(properties: Vec<&'static Property>) -> Explored<RaftModel> {
+    let is_one_of = move |name: &str| properties.iter().any(|property| property.name == name);
+    let holds =
+        move |_, server: &Server| server.violation.as_ref().is_none_or(|broken| !is_one_of(broken.property));
+    Explored {
+        expectation: Expectation::Always,
+        name: "all step properties",
+        reads: Reads::One(Box::new(holds)),
+    }
 }
 
 /// Returns a witness in the explorer's form: a property that must hold in some state.

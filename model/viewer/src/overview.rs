@@ -92,7 +92,7 @@ fn section(part: &Part) -> String {
     let table = match &part.table[..] {
         [] => String::new(),
         [head, rows @ ..] => {
-            let rows: String = rows.iter().map(|own| row("td", own)).collect();
+            let rows: String = rows.iter().map(|cells| row("td", cells)).collect();
             format!("<table>\n{}{rows}</table>\n", row("th", head))
         }
     };

@@ -4,13 +4,14 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::time::Duration;
 
-use raftlab_explorer::{Error, Explorer, PANIC, Permutation, Spill, System, explore};
+use raftlab_explorer::{Discovery, Error, Explorer, PANIC, Permutation, Spill, System, explore};
 use raftlab_model::{Action, Property, RaftModel, Setup, label, panic_message};
 use raftlab_units::Failure;
 use stateright::actor::Envelope;
 use tracing::warn;
 
 use super::{INTERRUPTED, Plan, SearchResult, Violation, Watch, failed};
+use crate::story::Story;
 
 /// Time between two checkpoints. A checkpoint of a large search takes a while to write.
 const CHECKPOINT_EVERY: Duration = Duration::from_secs(5 * 60);
@@ -32,19 +33,32 @@ pub(super) fn search(setup: Setup, plan: &Plan, watch: Watch) -> Result<SearchRe
     }
     let report = result.map_err(|error| failure(&error, plan))?;
     // If several violations are equally short, the order of the properties decides.
-    let broken =
-        report.violations().filter_map(|found| Some((&found.path, Property::named(found.property)?)));
+    let broken = report.violations().filter_map(|found| Some((&found.path, violated(&model, found)?)));
     let first = broken.min_by_key(|(path, property)| (path.len(), property.index()));
     if let (None, Some(panic)) = (first, report.discovery(PANIC)) {
         let message = panic.message.as_deref().unwrap_or_default();
         let last = panic.path.last().map_or_else(|| "the initial state".to_string(), label);
         return Err(failed(format!("{message} (after {} steps, in `{last}`)", panic.path.len())));
     }
+    if first.is_none() && report.violations().next().is_some() {
+        return Err(failed("a replay does not confirm the violation"));
+    }
     let violation =
         first.map(|(path, property)| Violation::confirm(&model, property, named(&model, path), true));
     let depth = |name| report.discovery(name).map(|found| found.path.len());
     let witnesses = setup.witnesses.iter().map(|witness| (witness.name, depth(witness.name))).collect();
     Ok(SearchResult { setup, violation: violation.transpose()?, witnesses, report })
+}
+
+/// Returns the property that a discovery violates, or `None` for a panic. The model may have merged several into one.
+fn violated(model: &RaftModel, found: &Discovery<RaftModel>) -> Option<&'static Property> {
+    if found.property == PANIC {
+        return None;
+    }
+    Property::named(found.property).or_else(|| {
+        let story = Story::of(model, found.path.clone())?;
+        model.setup().judged().find(|property| story.violation(property).is_some())
+    })
 }
 
 /// Tells bugs from causes outside the search: a checkpoint that cannot be read or written, a lost process, a full disk.

@@ -4,7 +4,7 @@
 pub const ACTORS_MAX: usize = 15;
 
 /// Maximum number of properties. Each takes one bit of a `u32`.
-pub(crate) const PROPERTIES_MAX: usize = 32;
+pub const PROPERTIES_MAX: usize = 32;
 
 /// Reason why an exploration ended without a report: a problem in the model or in the configuration, or a failure of a
 /// disk or of another process.

@@ -143,6 +143,7 @@ impl Trace {
             Some(entry) => entry.stream(story),
             None => story.stream(&self.title, self.property().ok()),
         };
+        (stream.title, stream.summary[0]) = (self.title.clone(), self.title.clone());
         if let [experiment::EXHAUSTED, states, ..] = self.name("rule on").split(" · ").collect::<Vec<_>>()[..]
             && let Some(last) = stream.summary.last_mut()
         {
@@ -161,13 +162,13 @@ impl Counterexample {
         let Counterexample { title, section, statement, property, next, .. } = self;
         let mut stream = story.stream(title, Some(self.violated));
         let mut result = format!("“{property}” still holds.");
-        let violation = stream.events.last_mut().and_then(|last| last.violation.as_mut());
-        if let (Some(violation), Some(badge)) = (violation, &mut stream.verdict) {
+        if let Some(badge) = &mut stream.verdict {
             badge.name = Verdict::ViolatedAsExpected;
             result = format!("Without it, “{property}” is violated after {} steps.", story.steps.len());
-            if !next.is_empty() {
-                violation.text = format!("{}. {next}", violation.text);
-            }
+        }
+        let marked = stream.events.last_mut().and_then(|last| Some(&mut last.violation.as_mut()?.text));
+        for text in marked.into_iter().chain(&mut stream.ending).filter(|_| !next.is_empty()) {
+            *text = format!("{text}. {next}");
         }
         stream.summary = vec![title.to_string(), format!("Disabled rule ({section}): {statement}"), result];
         stream

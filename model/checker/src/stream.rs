@@ -87,20 +87,22 @@ impl Story {
         event
     }
 
-    /// Marks the last event, if `property` is violated after it.
+    /// Adds the violation of `property` in the last state, if there is one. That can be the initial state.
     fn add_violation(&self, stream: &mut Stream, property: &Property) {
-        let (Some(why), Some(last)) = (self.violation(property), stream.events.last_mut()) else { return };
+        let Some(why) = self.violation(property) else { return };
         let mut violation = Violation::new(property.name, why.clone(), &stream.servers);
         if let Check::Liveness(schedule) = property.check
             && let Err((end, timeline)) = schedule.run(&self.last().servers())
         {
             violation = Violation::new(property.name, format!("from here on, {end}"), &[]);
-            stream.details.push(Detail { title: "After the last step".to_string(), lines: timeline.clone() });
-            last.sequel = timeline;
+            stream.details.push(Detail { title: "After the last step".to_string(), lines: timeline });
         }
-        (last.mark, last.violation) = (Some(Mark::Violation), Some(violation));
+        if let Some(last) = stream.events.last_mut() {
+ (last.mark, last.violation) = (Some(Mark::Violation), Some(violation));
+}
         stream.verdict = Some(Badge { name: Verdict::Violated, text: property.name.to_string() });
         stream.summary.push(format!("{why}."));
+        stream.ending = Some(why);
     }
 }
 

@@ -6,10 +6,11 @@ mod stories;
 
 use raftlab_checker::gallery;
 use raftlab_checker::story::Story;
+use raftlab_checker::stream::states;
 use raftlab_core::NodeId;
 use raftlab_model::Event;
 use raftlab_viewer::draw::{self, Selection};
-use raftlab_viewer::stream::{Stream, Violation};
+use raftlab_viewer::stream::Stream;
 use serde_json::Value;
 
 use stories::{execute, long, short};
@@ -52,10 +53,7 @@ fn plain(story: &Story) -> Stream {
 
 /// Returns the stream of an execution, with a title and a violation that are [`NASTY`].
 fn nasty(story: &Story) -> Stream {
-    let mut stream = story.stream(NASTY, None);
-    stream.events.last_mut().expect("there are steps").violation =
-        Some(Violation::new("", NASTY.into(), &[]));
-    stream
+    Stream { ending: Some(NASTY.into()), ..story.stream(NASTY, None) }
 }
 
 /// Returns the stream of a random walk that violates a property without this rule, and the violation.
@@ -195,5 +193,9 @@ fn a_selection_hides_the_same_in_every_format() {
     let only = selected(plain(&long()), None, &[], &["RequestVote"]);
     let drawn = draw::mermaid(&only);
     assert_eq!(drawn.matches("->>").count(), drawn.matches("RequestVote last").count());
-    assert_eq!(only.events.len(), 21, "other deliveries stay if they changed a server");
+    let story = long();
+    let other = deliveries(&story).into_iter().filter(|(.., message)| message.body.name() != "RequestVote");
+    let idle = other.filter(|(at, ..)| states(story.before(*at)) == states(&story.steps[*at].after)).count();
+    assert_eq!(only.events.len(), story.steps.len() - idle, "other deliveries stay if they changed a server");
+    assert_eq!((only.events.len(), idle > 0), (22, true));
 }

@@ -32,6 +32,7 @@ pub fn select(stream: &mut Stream, Selection { to, hide, only }: &Selection) {
     if let Some(to) = to.filter(|to| *to < stream.events.len()) {
         stream.notes.push(format!("This page ends at step {to} of {}.", stream.events.len()));
         stream.events.truncate(to);
+        stream.ending = None;
     }
     let is_visible = |server: &String| !hide.contains(server);
     let has_kind = |message: &Message| only.is_empty() || only.contains(&message.kind);
@@ -55,7 +56,7 @@ pub fn select(stream: &mut Stream, Selection { to, hide, only }: &Selection) {
     });
     // The violation stays, even if its step is hidden.
     if let Some(shown) = stream.events.last_mut().filter(|_| last.violation.is_some()) {
-        (shown.mark, shown.violation, shown.sequel) = (last.mark, last.violation, last.sequel);
+        (shown.mark, shown.violation) = (last.mark, last.violation);
     }
     if stream.events.len() < count {
         stream.notes.push(format!("{} steps are hidden.", count - stream.events.len()));
@@ -106,13 +107,6 @@ impl Frame<'_> {
     fn crashes(&self, lane: usize) -> bool {
         self.event.kind == Kind::Crash && self.lane == Some(lane)
     }
-}
-
-/// Describes the violation in the last event, and what follows it.
-fn ending(stream: &Stream) -> Option<String> {
-    let Event { violation, sequel, .. } = stream.events.last()?;
-    let text = &violation.as_ref()?.text;
-    Some(if sequel.is_empty() { text.clone() } else { format!("{text}: {}", sequel.join(" · ")) })
 }
 
 /// Describes a log: `[1@1 2@1=a1]`, or `..2 [3@1]` after a snapshot up to index 2.

@@ -59,6 +59,9 @@ pub struct Stream {
     /// Folded sections at the end of the page, such as the properties that hold.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub details: Vec<Detail>,
+    /// Whole description of the violation in the last state, with which [`draw`](crate::draw) ends.
+    #[serde(skip)]
+    pub ending: Option<String>,
 }
 
 /// The verdict as it is shown above everything else.
@@ -126,9 +129,6 @@ pub struct Event {
     /// The most important reasons, for pictures with little room.
     #[serde(skip)]
     pub decisions: Vec<String>,
-    /// Events that follow a violation of liveness, in a few words each.
-    #[serde(skip)]
-    pub sequel: Vec<String>,
 }
 
 /// Kind of an [`Event`].

@@ -8,7 +8,7 @@ use raftlab_checker::story::Story;
 use raftlab_checker::stream::states;
 use raftlab_checker::trace::Trace;
 use raftlab_viewer::stream::{Event, Kind, Mark, Stream};
-use raftlab_viewer::{BYTES_MAX, draw, page, page_within};
+use raftlab_viewer::{BYTES_MAX, Verdict, draw, page, page_within};
 
 use super::stories::{WIDE, buffered, execute, long, short, walk};
 use super::{NASTY, deliveries, nasty, plain, sending, violated};
@@ -114,6 +114,17 @@ fn liveness_violations_describe_what_follows() {
     assert_eq!(violation.map(|violation| violation.text.as_str()), Some("from here on, no server leads"));
     assert!(stream.details[0].lines.len() > 5, "{:?}", stream.details);
     assert!(draw::text(&stream, 5000).contains(&stream.details[0].lines.join(" · ")));
+}
+
+/// Some liveness properties are violated without any step.
+#[test]
+fn every_counterexample_ends_with_its_violation() {
+    for entry in gallery::all() {
+        let stream = recorded(entry.name);
+        assert_eq!(stream.verdict.as_ref().map(|badge| badge.name), Some(Verdict::ViolatedAsExpected));
+        let why = Trace::parse(entry.trace).expect("it is valid").why;
+        assert!(draw::text(&stream, 100_000).contains(&why), "{}", entry.name);
+    }
 }
 
 #[test]

@@ -2,7 +2,7 @@
 //!
 //! Arrows in Mermaid are horizontal, so a message appears only at its delivery.
 
-use super::{ending, frames, log, messages, survived, wrap};
+use super::{frames, log, messages, survived, wrap};
 use crate::stream::{Message, ServerState, Stream};
 
 /// Maximum width of a note. Mermaid does not wrap notes itself.
@@ -38,7 +38,7 @@ pub fn mermaid(stream: &Stream) -> String {
         }
     }
     if let (Some(ending), Some(first), Some(last)) =
-        (ending(stream), stream.servers.first(), stream.servers.last())
+        (&stream.ending, stream.servers.first(), stream.servers.last())
     {
         let over = if first == last { first.clone() } else { format!("{first},{last}") };
         lines.push(note(&over, &format!("✗ {ending}")));

@@ -15,7 +15,7 @@ use super::layout::{
     BESIDE, LABEL, LEADING, Layout, MARGIN, Note, Row, SLOT, SLOT_PITCH, SLOTS_MAX, chars_in, px, stub_depth,
     text_width,
 };
-use super::{ending, initial, wrap};
+use super::{initial, wrap};
 use crate::escape;
 use crate::stream::{Message, Role, ServerState, Stream};
 
@@ -51,8 +51,8 @@ pub fn svg(stream: &Stream) -> String {
     body.extend(layout.notes.iter().map(|note| beside(layout, note)));
     body.extend(layout.rows.iter().filter_map(|row| event(layout, row)));
     let mut height = bottom + 16;
-    if let Some(ending) = ending(stream) {
-        let ending = wrap(&ending, chars_in(width - 4 * MARGIN, 13));
+    if let Some(ending) = &stream.ending {
+        let ending = wrap(ending, chars_in(width - 4 * MARGIN, 13));
         let size = (width - 2 * MARGIN, 18 * px(ending.len()) + 14);
         let style = [RED, BOLD, r#"font-size="12""#];
         body += &rect(
@@ -123,7 +123,7 @@ fn stubs(layout: &Layout, row: &Row) -> String {
         let side = (layout.x_of(to) - x).signum();
         let end = (x + 26 * side, row.y + stub_depth(above + 1));
         let (anchor, label) = if side < 0 { (END, format!("{to} ⇤")) } else { ("", format!("⇥ {to}")) };
-        let paint = format!(r#"stroke="{}" stroke-opacity="0.6""#, color(message));
+        let paint = format!(r#"stroke="{}" stroke-opacity="0.6""#, stroke(message).0);
         let drawn = line((x + 5 * side, row.y), end, &paint)
             + &text((end.0 + 2 * side, end.1 + 4), &[FAINT, HALO, anchor], &label);
         group(
@@ -135,12 +135,12 @@ fn stubs(layout: &Layout, row: &Row) -> String {
     row.lost.iter().flat_map(|side| side.iter().enumerate().map(stub)).collect()
 }
 
-/// Draws the message that arrives in a row, with a label near the head of its arrow. Replies are dashed.
+/// Draws the message that arrives in a row, with a label near the head of its arrow.
 fn arrow(layout: &Layout, at: usize) -> Option<String> {
     let (Row { frame, y, .. }, rows) = (&layout.rows[at], &layout.rows);
     let (sender, message) = layout.messages.get(&frame.event.delivered?)?;
     let sent = sender.map(|sender| rows.partition_point(|row| row.frame.event.at < sender.at));
-    let (from, to, color) = (layout.x_of(&message.from), layout.x_of(&message.to), color(message));
+    let (from, to, (color, dash)) = (layout.x_of(&message.from), layout.x_of(&message.to), stroke(message));
     let side = (to - from).signum();
     let (mut tail, head) = ((from + 5 * side, sent.map_or(y - 20, |sent| rows[sent].y)), (to - 7 * side, *y));
     let (mut drawn, mut label) = (String::new(), format!("@{} {}", message.term, message.label));
@@ -151,7 +151,6 @@ fn arrow(layout: &Layout, at: usize) -> Option<String> {
         drawn += &line(tail, bend, &format!(r#"stroke="{color}" stroke-opacity="0.3""#));
         tail = bend;
     }
-    let dash = if message.kind.ends_with("Reply") { "5 3" } else { "none" };
     drawn += &line(tail, head, &format!(r#"stroke="{color}" stroke-width="1.5" stroke-dasharray="{dash}""#));
     // The head and the label are drawn level, and then turned around the head.
     let turn = (f64::from(head.1 - tail.1) / f64::from(head.0 - tail.0)).atan().to_degrees();
@@ -226,12 +225,16 @@ fn slot_paint(term: Option<u64>, is_committed: bool, is_durable: bool) -> String
     format!(r##"rx="2" fill="{fill}" stroke="#1b1f24" stroke-width="{rim}"{dash}"##)
 }
 
-/// Returns the color of a message: one for elections, one for replication, and one for the rest.
-fn color(message: &Message) -> &'static str {
+/// Returns color and dashes of a kind of message: elections, replication and the rest differ in color, and replies are
+/// dashed.
+fn stroke(message: &Message) -> (&'static str, &'static str) {
     match message.kind.as_str() {
-        "RequestVote" | "VoteReply" | "PreVote" | "PreVoteReply" => "#7b4fb5",
-        "AppendEntries" | "AppendReply" | "InstallSnapshot" | "SnapshotReply" => "#12745a",
-        _ => "#b0521a",
+        "RequestVote" | "PreVote" => ("#7b4fb5", "none"),
+        "VoteReply" | "PreVoteReply" => ("#7b4fb5", "5 3"),
+        "AppendEntries" | "InstallSnapshot" => ("#12745a", "none"),
+        "AppendReply" | "SnapshotReply" => ("#12745a", "5 3"),
+        "NewerTerm" => ("#b0521a", "5 3"),
+        _ => ("#b0521a", "none"),
     }
 }
 

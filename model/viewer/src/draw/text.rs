@@ -3,7 +3,7 @@
 //! A column shows the whole state of a server where it changed, and `·` where it did not. If the columns are too wide,
 //! the changed servers are listed below the event instead.
 
-use super::{Frame, ending, frames, initial, log, survived, wrap};
+use super::{Frame, frames, initial, log, survived, wrap};
 use crate::stream::{Role, ServerState, Stream};
 
 /// Width of the column with step numbers.
@@ -59,9 +59,9 @@ pub fn text(stream: &Stream, width: usize) -> String {
             lines.extend(hanging("         because ", wrap(reason, width.saturating_sub(STEP + 10))));
         }
     }
-    if let Some(ending) = ending(stream) {
+    if let Some(ending) = &stream.ending {
         lines.push(String::new());
-        lines.extend(hanging("     ✗  ", wrap(&ending, width.saturating_sub(8))));
+        lines.extend(hanging("     ✗  ", wrap(ending, width.saturating_sub(8))));
     }
     lines.iter().flat_map(|line| [line.trim_end(), "\n"]).collect()
 }

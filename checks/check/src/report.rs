@@ -183,9 +183,8 @@ impl WorldReport {
         let (verdict, why) =
             (self.verdict(), self.result.as_ref().map_or_else(ToString::to_string, explanation));
         lines.push(format!("VERDICT {}  {why}   exit {}", paint(verdict, console), verdict.exit()));
-        lines.push(format!("rerun   {}", self.rerun));
         lines.extend(self.trace.as_ref().map(|path| format!("trace   {}", path.display())));
-        fit(&(lines.join("\n") + "\n"))
+        fit(&(lines.join("\n") + "\n")) + &console::rerun(&self.rerun)
     }
 
     /// Returns tables of levels and actions, for `--verbose`. Only the explorer has levels.

@@ -73,10 +73,10 @@ impl Console {
         }
     }
 
-    /// Prints a note on stderr, unless `--quiet` is given.
+    /// Prints a note on stderr, unless `--quiet` is given. In a pipe, it is not wrapped.
     pub fn note(&self, text: &str) {
         if !self.quiet {
-            self.without_status_line(|| eprintln!("{}", for_terminal(&fit(text))));
+            self.without_status_line(|| eprintln!("{}", for_terminal(&fit_unless_piped(text))));
         }
     }
 
@@ -151,25 +151,31 @@ pub fn fit(text: &str) -> String {
 
 /// Prints an error on stderr. In a pipe, it stays on one line.
 pub fn print_error(message: &str) {
-    let text = for_terminal(&format!("error: {message}"));
-    eprintln!("{}", if known_width().is_some() { fit(&text) } else { text });
+    eprintln!("{}", fit_unless_piped(&for_terminal(&format!("error: {message}"))));
+}
+
+/// Returns the line with the command that repeats a run. It must not go through [`fit`].
+pub fn rerun(command: &str) -> String {
+    // With a backslash at the end of each line, the wrapped command can be copied and run. A program that reads it from
+    // a pipe expects it on one line.
+    format!("rerun   {}\n", known_width().map_or(command.to_string(), |_| wrap(command, " \\", 8)))
+}
+
+fn fit_unless_piped(text: &str) -> String {
+    known_width().map_or(text.to_string(), |_| fit(text))
 }
 
 fn fit_line(line: &str) -> String {
     let width = text_width();
-    let is_command = line.starts_with("rerun ");
-    // A program that reads the command from a pipe expects it on one line.
-    if display_width(line) <= width || (is_command && known_width().is_none()) {
+    if display_width(line) <= width {
         return line.to_string();
     }
     let mut starts = line.rmatch_indices("  ").map(|(gap, _)| line.len() - line[gap..].trim_start().len());
     let start = starts.find(|start| display_width(&line[..*start]) <= width * 2 / 3).unwrap_or(0);
     let (head, rest) = line.split_at(start);
     let first_column = display_width(head);
-    // With a backslash at the end of each line, the wrapped command can be copied and run.
-    let end = if is_command { " \\" } else { "" };
     let columns = rest.split("  ").map(str::trim).filter(|column| !column.is_empty());
-    let columns: Vec<_> = columns.map(|column| wrap(column, end, first_column)).collect();
+    let columns: Vec<_> = columns.map(|column| wrap_words(column, first_column)).collect();
     head.to_string() + &columns.join(&format!("\n{:first_column$}", ""))
 }
 

@@ -337,7 +337,10 @@ fn fault_words(id: NodeId, fault: Fault) -> (String, &'static str) {
         }
         Fault::Crash { .. } => (format!("{id} crashes and restarts"), ANY_TIME),
         Fault::Wipe => (format!("{id} crashes and restarts with an empty disk"), ANY_TIME),
-        Fault::Tear => (format!("{id} crashes in the middle of a disk operation, and restarts"), "a crash can interrupt a disk operation"),
+        Fault::Tear => (
+            format!("{id} crashes in the middle of a disk operation, and restarts"),
+            "a crash can interrupt a disk operation",
+        ),
         Fault::Corrupt => {
             (format!("{id} crashes, its last entry on disk is damaged, and it restarts"), "disks can fail")
         }

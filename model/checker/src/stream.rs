@@ -98,8 +98,8 @@ impl Story {
             stream.details.push(Detail { title: "After the last step".to_string(), lines: timeline });
         }
         if let Some(last) = stream.events.last_mut() {
- (last.mark, last.violation) = (Some(Mark::Violation), Some(violation));
-}
+            (last.mark, last.violation) = (Some(Mark::Violation), Some(violation));
+        }
         stream.verdict = Some(Badge { name: Verdict::Violated, text: property.name.to_string() });
         stream.summary.push(format!("{why}."));
         stream.ending = Some(why);

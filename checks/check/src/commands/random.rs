@@ -9,7 +9,7 @@ use raftlab_checker::search::INTERRUPTED;
 use raftlab_checker::trace::{NO_RULE, Trace};
 use raftlab_checker::walk::{self, Walk};
 use raftlab_cli::WriteOut;
-use raftlab_cli::console::{fit, text_width, wrap_list};
+use raftlab_cli::console::{self, fit, text_width, wrap_list};
 use raftlab_cli::rundir::RunDir;
 use raftlab_model::{RaftModel, Setup};
 use raftlab_units::Failure;
@@ -75,9 +75,9 @@ pub(super) fn random(args: &RandomArgs, context: &Context) -> Result<u8, Failure
     } else {
         (Verdict::Incomplete, "no violation found, but random walks do not cover all states".to_string())
     };
-    lines.push(format!("VERDICT {}  {why}\nrerun   {rerun}\n", paint(verdict, console)));
+    lines.push(format!("VERDICT {}  {why}\n", paint(verdict, console)));
     if common.write_out != WriteOut::Json {
-        console.print(&fit(&lines.join("\n")));
+        console.print(&(fit(&lines.join("\n")) + &console::rerun(&rerun)));
     }
     context.finish(&dir, report, verdict, args.allow_incomplete)
 }

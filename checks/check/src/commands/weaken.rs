@@ -8,7 +8,7 @@ use raftlab_checker::gallery::{self, Counterexample, Experiment};
 use raftlab_checker::search::{Plan, SearchResult, search};
 use raftlab_checker::trace::{NO_RULE, Trace};
 use raftlab_cli::WriteOut;
-use raftlab_cli::console::text_width;
+use raftlab_cli::console::{rerun, text_width};
 use raftlab_cli::rundir::RunDir;
 use raftlab_model::Setup;
 use raftlab_units::Failure;
@@ -67,7 +67,8 @@ pub(super) fn weaken(args: &WeakenArgs, context: &Context) -> Result<u8, Failure
         let necessary = format!("{} of {} rules are necessary", proven.len(), entries.len());
         context.print(WriteOut::Table, &(necessary + ": without them, the property is violated\n"));
     }
-    console.note(&format!("report  {}\nrerun   check weaken {}{flags}", dir.path().display(), args.rule));
+    console.note(&format!("report  {}", dir.path().display()));
+    console.note(rerun(&format!("check weaken {}{flags}", args.rule)).trim_end());
     let verdict = verdicts.into_iter().fold(Verdict::Verified, Verdict::worse);
     context.finish(&dir, json!({"schema": "raftlab-weaken/1", "rules": rules}), verdict, false)
 }

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 
 use clap::Args;
 use raftlab_cli::Common;
-use raftlab_cli::console::{Console, columns, fit, wrap_words};
+use raftlab_cli::console::{Console, columns, fit, rerun, wrap_words};
 use raftlab_live::directory::PAGE;
 use raftlab_live::supervise;
 use raftlab_runner::Report;
@@ -82,9 +82,8 @@ pub fn compare(args: &CompareArgs, common: &Common, console: &Console) -> Result
     let other = other.as_ref().map_or(String::new(), |other| format!(" {other}"));
     let settings = options("--set", &variant.set) + &options("--vs", vs) + &variant.on.option();
     let page = dir.join(PAGE).display().to_string();
-    console.print(&fit(&format!(
-        "page    {page}\nrerun   raftlab compare {scenario}{other}{settings} --seed {seed}\n"
-    )));
+    console.print(&format!("page    {page}\n"));
+    console.print(&rerun(&format!("raftlab compare {scenario}{other}{settings} --seed {seed}")));
     Ok(a.report.verdict.verdict.worse(b.report.verdict.verdict).exit())
 }
 

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 use raftlab_cli::console::{
-    Console, fit, for_terminal, known_width, text_width, wrap_paragraphs, wrap_words,
+    Console, fit, for_terminal, known_width, rerun, text_width, wrap_paragraphs, wrap_words,
 };
 use raftlab_cli::rundir::{self, RunDir};
 use raftlab_cli::{Common, WriteOut};
@@ -158,7 +158,7 @@ impl Start {
             .for_each(|check| print(&fit(&format!("  {check}"))));
         console.print(&format!("report  {}\n", dir.join(PAGE).display()));
         let exit = print_verdict(report.verdict.verdict, &report.verdict.summary(), console);
-        console.print(&fit(&format!("rerun   {}\n", self.setup.rerun())));
+        console.print(&rerun(&self.setup.rerun()));
         Ok(exit)
     }
 

@@ -76,6 +76,7 @@ impl Report {
             curves: curves(self),
             notes: notes(self),
             details: details(self),
+            ending: None,
         };
         set_status(&mut stream);
         if stream.events.len() > EVENTS_MAX

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Measures `lab diagnose`: captures every drill on etcd with each seed, and prints how often each cause was named first.
+# Measures `raftlab diagnose`: captures every drill on etcd with each seed, and prints how often each cause was named first.
 #
 #   matrix.sh DIR FIRST_SEED LAST_SEED ETCD...
 #
@@ -14,7 +14,7 @@ capture() {
         seed=$((seed + ${3:-0}))
         [ ! -e "$dir/$1-$seed" ] || continue
         while (($(jobs -rp | wc -l) >= $2)); do wait -n || true; done
-        lab drill "$1" --on etcd --set etcd="${programs[seed % ${#programs[@]}]}" --seed "$seed" --dir "$dir/$1-$seed" \
+        raftlab drill "$1" --on etcd --set etcd="${programs[seed % ${#programs[@]}]}" --seed "$seed" --dir "$dir/$1-$seed" \
             --answer >"$dir/$1-$seed.txt" &
     done
 }
@@ -26,7 +26,7 @@ wait
 
 for answer in "$dir"/*.txt; do
     cause=$(sed -n 's/^cause *//p' "$answer")
-    named=$(lab diagnose -w simple "${answer%.txt}" 2>&1 || true)
+    named=$(raftlab diagnose -w simple "${answer%.txt}" 2>&1 || true)
     case $named in
         "$cause" | "$cause ("* | "$cause at "*) echo "${cause% at *}: right" ;;
         *) echo "${cause:-no incident}: WRONG, ${named%% (*} (${answer%.txt})" ;;

@@ -19,7 +19,7 @@ fn fresh(name: &str) -> PathBuf {
     dir
 }
 
-/// Runs `lab`.
+/// Runs `raftlab`.
 fn lab(args: &[&str]) -> Output {
     crate::lab().args(args).output().expect("the command starts")
 }

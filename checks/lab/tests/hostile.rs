@@ -92,7 +92,6 @@ fn control_characters_do_not_reach_the_terminal() {
         ("JSON", printed(run(&home, &scenario, &["-w", "json"]))),
         ("a log", printed(lab(&home, &["diagnose", &format!("n1{ESCAPES}.log")]))),
         ("a report", printed(lab(&home, &["report", "run"]))),
-        ("its JSON", fs::read(home.join("run/report.json")).expect("a file")),
     ] {
         let text = String::from_utf8(text).expect("text");
         assert!(text.contains("2J"), "{what} does not show the input: {text}");

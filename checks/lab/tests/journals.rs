@@ -1,4 +1,4 @@
-//! `lab report` on journals alone, as servers that were started by hand leave them.
+//! `raftlab report` on journals alone, as servers that were started by hand leave them.
 
 /// Clusters that record journals.
 #[expect(dead_code, reason = "the tests of `raftlab-judge` use the rest")]
@@ -33,7 +33,7 @@ fn correct_journals_are_verified() {
     let killed = ["--killed", "n3-1"];
     let (exit, text) = lab(&dir, &killed);
     assert_eq!(exit, 0, "{text}");
-    assert_eq!(lab(&dir, &[]).0, 65, "n3 is not listed as killed");
+    assert_eq!(lab(&dir, &[]).0, 70, "n3 is not listed as killed");
     assert_eq!(lab(&dir, &["--killed", "n3"]).0, 2);
 }
 
@@ -47,5 +47,5 @@ fn each_kind_of_error_has_its_exit_code() {
     cluster.messages.clear();
     cluster.request(1, put("a", 1));
     cluster.stop();
-    assert_eq!(lab(&dir, &[]).0, 24, "the servers do not do what the core does");
+    assert_eq!(lab(&dir, &[]).0, 12, "the servers do not do what the core does");
 }

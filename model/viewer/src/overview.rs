@@ -1,4 +1,4 @@
-//! Pages that summarize several runs and link to them, for `check`, `lab run all`, `lab compare` and `lab assignment`.
+//! Pages that summarize several runs and link to them, for `check`, `raftlab run all`, `raftlab compare` and `raftlab assignment`.
 
 use crate::{Verdict, escape, fill};
 

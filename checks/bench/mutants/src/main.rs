@@ -131,7 +131,7 @@ fn random(mutants: &[&Mutant], dir: &Path, threads: usize) -> Result<BTreeMap<St
         Ok(InLab { name: mutant.name.clone(), outcome: lab::run(&program, mutant.number, &seeds, dir)? })
     };
     journal.add_all(threads, open, work, |done, result| {
-        println!("{done} of {count}  lab random: {}", result.outcome.name());
+        println!("{done} of {count}  raftlab random: {}", result.outcome.name());
     })?;
     Ok(journal.results().map(|result| (result.name.clone(), result.outcome)).collect())
 }

@@ -76,7 +76,7 @@ pub fn summary(results: &[Judged], in_lab: &BTreeMap<String, Detection>) -> Stri
     let permille = 1000 * caught / results.len().max(1);
     let mut text = format!("{caught} of {} caught: {}.{} %\n\n", results.len(), permille / 10, permille % 10);
     if !in_lab.is_empty() {
-        text += "            check  lab random\n";
+        text += "            check  raftlab random\n";
         for outcome in [Detection::Caught, Detection::NoVerdict, Detection::Missed] {
             let check = results.iter().filter(|judged| judged.outcome() == outcome).count();
             let lab =

@@ -15,7 +15,10 @@ const T_95: [f64; 30] = [
     2.120, 2.110, 2.101, 2.093, 2.086, 2.080, 2.074, 2.069, 2.064, 2.060, 2.056, 2.052, 2.048, 2.045, 2.042,
 ];
 
-/// Columns that a narrow table lacks, the least important first: n, fsync p50, read p99, and read p50.
+/// Cell of a figure that no window has.
+const NONE: &str = "–";
+
+/// Columns that a narrow table lacks after its empty ones, the least important first: n, fsync p50, read p99, and read p50.
 const LEAST_IMPORTANT: [usize; 4] = [3, 7, 6, 5];
 
 /// Result of one measurement window.
@@ -94,7 +97,8 @@ impl Measured {
             [head].into_iter().chain(self.rows.iter().map(|row| row.cells().map(|(_, cell)| cell))).collect();
         let wide = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
         let mut columns: Vec<_> = (1..rows[0].len()).collect();
-        for least in LEAST_IMPORTANT {
+        let empty = columns.iter().filter(|column| rows[1..].iter().all(|row| row[**column] == NONE));
+        for least in empty.copied().chain(LEAST_IMPORTANT).collect::<Vec<_>>() {
             if wide(0) + columns.iter().map(|column| wide(*column) + 2).sum::<usize>() > width {
                 columns.retain(|column| *column != least);
             }
@@ -118,7 +122,7 @@ impl Row {
         let cell = |figure, write: fn(f64) -> String| match self.interval(figure) {
             Some(Interval { mean, half: Some(half) }) => format!("{} ± {}", write(mean), write(half)),
             Some(Interval { mean, half: None }) => write(mean),
-            None => "–".into(),
+            None => NONE.into(),
         };
         // Adding 0 turns -0 into 0.
         let fraction = |value: f64| format!("{:.3}", (value * 1000.0).round() / 1000.0 + 0.0);

@@ -1,34 +1,30 @@
-//! `lab random`: simulated clusters with random settings and faults, one for each seed.
+//! `raftlab random`: a scenario with random settings and faults for each seed, played in the simulator.
 //!
-//! Each cluster has faults for a while, under load. Then everything is repaired, and the cluster must recover. The journals
-//! and the history are judged as those of real servers: the cores are replayed under the properties of the model, and the
-//! history must be linearizable.
+//! Each cluster has faults for a while, under load. Then everything is repaired, and the cluster must recover. The run is
+//! judged as any other. A failure is shrunk, and written as a scenario file that repeats it exactly.
 
-pub mod judge;
-mod memory;
-pub mod plan;
-pub mod run;
-pub mod shrink;
-mod table;
+pub mod trial;
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use raftlab_checker::gallery::{self, Counterexample};
 use raftlab_cli::Common;
 use raftlab_cli::console::{Console, fit, wrap_list, wrap_words};
+use raftlab_cli::rundir::RunDir;
+use raftlab_model::{HostBug, Weakening};
+use raftlab_runner::simulated::host_bugs::simulated;
+use raftlab_scenario::Time;
+use raftlab_scenario::plan::Plan;
 use raftlab_units::format::grouped;
 use raftlab_units::{Failure, exit};
 use raftlab_viewer::Verdict;
 use rayon::prelude::*;
 
-use self::judge::Finding;
-use self::plan::Plan;
-use self::plan::RecoveryCheck;
-use self::run::{Outcome, Recovery};
+use self::trial::{Problem, Trial, shrink};
 use crate::commands::random_seed;
 use crate::commands::start::{On, RunOptions};
-use crate::scenario::{Fault, Target, Time};
 
 /// One in this many runs is repeated, to make sure that the result is the same.
 const REPEATED: u64 = 20;
@@ -36,7 +32,7 @@ const REPEATED: u64 = 20;
 /// Number of runs between two progress reports.
 const CHUNK: usize = 64;
 
-/// Arguments of `lab random`.
+/// Arguments of `raftlab random`.
 #[derive(Clone, Debug, Args)]
 pub struct RandomArgs {
     /// Number of seeds, starting with --seed
@@ -44,15 +40,15 @@ pub struct RandomArgs {
     pub seeds: u64,
     /// Duration of the faults in each run
     #[arg(long = "for", value_name = "TIME", default_value = "20s", value_parser = raftlab_units::duration)]
-    pub lasts: Duration,
+    pub duration: Duration,
     /// Run only the i-th of n parts of the seeds
     #[arg(long, value_name = "I/N", value_parser = shard)]
     pub shard: Option<(u64, u64)>,
-    /// Do not shrink a failing run: print all of its faults, even those that the failure does not depend on
+    /// Do not shrink a failing run: keep all of its faults, even those that the failure does not depend on
     #[arg(long)]
     pub no_shrink: bool,
     /// Disable this rule of Raft (or inject this bug) in all servers, and count the seeds until a violation is found;
-    /// `all` tries each in turn
+    /// `all` tries each in turn; for a single rule, the scenario is saved
     #[arg(long, value_name = "RULE", num_args = 1..)]
     pub without: Option<Vec<String>>,
     /// Run one cluster of real processes instead, in real time (a soak test)
@@ -71,161 +67,175 @@ pub struct RandomArgs {
 struct Tally {
     runs: u64,
     repeated: u64,
-    /// Runs that could not recover because a majority lost its logs.
-    lost: u64,
-    events: u64,
     operations: u64,
     passed_us: u64,
     faults: BTreeMap<String, u64>,
-    checks: BTreeMap<RecoveryCheck, u64>,
-    /// Runs without a liveness check after the recovery, for example because the settings guarantee none of the
-    /// properties.
-    unchecked: u64,
+    /// Number of runs in which each property was checked.
+    properties: BTreeMap<String, u64>,
 }
 
 /// Runs seeds until one fails, or all are done.
 ///
 /// # Errors
 ///
-/// If a rule is not known.
+/// If a rule is not known, or the scenario of a failure cannot be written.
 pub fn random(args: &RandomArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
-    if common.out.is_some() || args.run.no_record || args.run.keep_data || !args.run.flags.is_empty() {
-        return Err(Failure::usage(
-            "simulated clusters choose their own settings, and leave no files: add --on udp",
-        ));
+    if args.run.no_record || args.run.keep_data || !args.run.flags.is_empty() {
+        return Err(Failure::usage("simulated clusters choose their own settings: add --on udp"));
     }
     if let Some(rules) = &args.without {
-        return table::without(rules, args, console);
+        return table(rules, args, common, console);
     }
-    let first = common.seed.unwrap_or_else(random_seed);
+    let (first, began) = (common.seed.unwrap_or_else(random_seed), Instant::now());
     console.print(&format!("seed    {first}\n"));
-    let (began, mut tally) = (Instant::now(), Tally::default());
-    let (shard, shards) = args.shard.unwrap_or((1, 1));
-    let ours = (0..args.seeds).filter(|at| at % shards == shard - 1);
-    let seeds: Vec<u64> = ours.map(|at| first.wrapping_add(at)).collect();
-    let mut failed = None;
-    for chunk in seeds.chunks(CHUNK) {
-        let runs: Vec<_> = chunk.par_iter().map(|seed| (*seed, run(*seed, args.lasts))).collect();
-        for (seed, (outcome, finding)) in runs {
-            tally.add(seed, outcome);
-            failed = failed.or_else(|| finding.map(|finding| (seed, finding)));
+    let (tally, failed) = search(args, first, None, |tally| {
+        if !common.quiet {
+            console.note(&tally.line(began));
         }
-        if failed.is_some() {
-            break;
+    });
+    let (faults, checked) = (counts(&tally.faults), counts(&tally.properties));
+    console.print(&format!("{}\nfaults  {faults}\nchecked {checked}\n", tally.line(began)));
+    let (verdict, reason, seeds, seed) = match &failed {
+        None => (Verdict::Verified, "no violation; every cluster recovered".to_string(), args.seeds, first),
+        Some((Plan { seed, .. }, problem)) => {
+            (problem.verdict, format!("{} (seed {seed})", problem.property), 1, *seed)
         }
-        // Print no progress after the last chunk of seeds: the final result comes next.
-        if !common.quiet && tally.runs < seeds.len() as u64 {
-            console.note(tally.line(began).trim_end());
-        }
-    }
-    let exit = failed.as_ref().map_or(exit::OK, |(_, finding)| finding.exit);
-    let (seeds, seed) = failed.as_ref().map_or((args.seeds, first), |(seed, _)| (1, *seed));
-    let says = failed.as_ref().map_or_else(
-        || "no violation; every cluster with a majority recovered".to_string(),
-        |(seed, finding)| format!("{} (seed {seed})", finding.property),
-    );
-    if let Some((seed, finding)) = failed {
-        console.print(&report(seed, finding, args));
-    }
-    let verdict = match exit {
-        exit::OK => Verdict::Verified,
-        exit::UNDECIDED => Verdict::Incomplete,
-        exit::VIOLATED | exit::NOT_LIVE | exit::NOT_LINEARIZABLE | exit::DIVERGED => Verdict::Violated,
-        _ => Verdict::Error,
     };
-    let lasts = Time(args.lasts);
-    console.print(&fit(&format!(
-        "{}{}{}VERDICT {verdict}  {says}   exit {exit}\nrerun   lab random --seeds {seeds} --for {lasts} --seed {seed}\n",
-        tally.line(began),
-        tally.faults(),
-        tally.checks(),
-    )));
+    failed.map_or(Ok(()), |failed| save(failed, args, common, console))?;
+    let (exit, duration) = (verdict.exit(), Time(args.duration));
+    let rerun = format!("raftlab random --seeds {seeds} --for {duration} --seed {seed}");
+    console.print(&fit(&format!("VERDICT {verdict}  {reason}   exit {exit}\nrerun   {rerun}\n")));
     Ok(exit)
 }
 
-/// Runs the plan of a seed, and judges the run. Some seeds run twice, to make sure that the result is the same.
-fn run(seed: u64, lasts: Duration) -> (Outcome, Option<Finding>) {
-    let plan = Plan::new(seed, lasts);
-    let (outcome, mut finding) = judge::run(&plan, None);
-    if is_repeated(seed) && finding.is_none() {
-        let again = run::run(&plan, None, false);
-        if (again.fingerprint, again.events) != (outcome.fingerprint, outcome.events) {
-            let why = format!("two runs of seed {seed} differ");
-            finding = Some(Finding { property: "same seed, same run".into(), why, exit: exit::NOT_THE_SAME });
+/// Plays the seeds from `first` on, with a disabled rule or without, until one fails. Returns the totals up to that seed,
+/// and its plan and problem. `progress` is called between chunks of seeds.
+fn search(
+    args: &RandomArgs,
+    first: u64,
+    without: Option<&Counterexample>,
+    progress: impl Fn(&Tally),
+) -> (Tally, Option<(Plan, Problem)>) {
+    let (shard, shards) = args.shard.unwrap_or((1, 1));
+    let ours = (0..args.seeds).filter(|at| at % shards == shard - 1);
+    let seeds: Vec<u64> = ours.map(|at| first.wrapping_add(at)).collect();
+    let play = |seed: &u64| {
+        let mut plan = Plan::simulated(*seed, args.duration);
+        if let Some(Counterexample { name, weakening, .. }) = without {
+            plan.flags.extend([" --without ", name]);
+            // A host with a bug has no guard against lost data, so a loss would violate a property whatever the bug is.
+            // Only one bug is about such a loss.
+            plan.loss.take_if(
+                |_| matches!(weakening, Weakening::HostBug(bug) if *bug != HostBug::WipedServerReturns),
+            );
+        }
+        let is_repeated = without.is_none() && seed.is_multiple_of(REPEATED);
+        (Trial::of(&plan, is_repeated), plan, is_repeated)
+    };
+    let mut tally = Tally::default();
+    // A disabled rule often shows in the first seeds.
+    for chunk in seeds.chunks(if without.is_some() { CHUNK / 8 } else { CHUNK }) {
+        if tally.runs > 0 {
+            progress(&tally);
+        }
+        for (trial, plan, is_repeated) in chunk.par_iter().map(play).collect::<Vec<_>>() {
+            // Only a violation detects a disabled rule.
+            let counts = |problem: &Problem| without.is_none() || problem.verdict == Verdict::Violated;
+            if let Some(problem) = tally.add(trial, is_repeated).filter(counts) {
+                return (tally, Some((plan, problem)));
+            }
         }
     }
-    (outcome, finding)
+    (tally, None)
 }
 
-fn is_repeated(seed: u64) -> bool {
-    seed.is_multiple_of(REPEATED)
+/// Shrinks a plan that has failed, writes its scenario into a file, and prints it with the problem.
+fn save(
+    failed: (Plan, Problem),
+    args: &RandomArgs,
+    common: &Common,
+    console: &Console,
+) -> Result<(), Failure> {
+    let (plan, Problem { property, message, .. }) =
+        if args.no_shrink { failed } else { shrink(failed.0, failed.1) };
+    let dir = RunDir::create(common.out.as_deref(), "random")?;
+    let file = dir.write(&format!("seed-{}.scenario", plan.seed), &plan.text())?;
+    let problem = wrap_words(&format!("{property}: {message}"), 2);
+    console.print(&format!("\n{}\n✗ {problem}\n\nrepeat  raftlab run {}\n", plan.text(), file.display()));
+    Ok(())
 }
 
-/// Describes a failed run as a scenario, with as few faults as possible.
-fn report(seed: u64, finding: Finding, args: &RandomArgs) -> String {
-    let plan = Plan::new(seed, args.lasts);
-    let (plan, finding) = if args.no_shrink { (plan, finding) } else { shrink::shrink(plan, finding, None) };
-    let check = RecoveryCheck::ALL.into_iter().find(|check| check.property() == finding.property);
-    let check = check.map_or(String::new(), |check| format!("\nAfter the recovery, {check}."));
-    let loss = plan.loss.map(|loss| Fault::Data(Target::Follower, loss));
-    let loss =
-        loss.map_or(String::new(), |loss| format!("\nAt the end: `{loss}`, and that server is replaced."));
-    let about = format!(
-        "Seed {seed}: {}.{check}{loss}\nThese are the faults of the run. `lab run FILE` has other latencies, and may\nend differently.",
-        finding.property
-    );
-    // A picture of the clients' operations may follow.
-    let (why, picture) = finding.why.split_at(finding.why.find('\n').unwrap_or(finding.why.len()));
-    let why = wrap_words(&format!("{}: {why}", finding.property), 2);
-    format!("{}\n✗ {why}{picture}\n", plan.scenario(about))
+/// Prints how many seeds it takes to detect each disabled rule or injected bug in `names`, or `all` of them. For a single
+/// one, also saves the scenario.
+fn table(names: &[String], args: &RandomArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
+    let rows: Vec<_> = if names == ["all"] {
+        gallery::all().filter(|counterexample| counterexample.name != "figure-8").collect()
+    } else {
+        let simulated = |name: &String| gallery::find(name).and_then(|found| simulated(found).map(|_| found));
+        names.iter().map(simulated).collect::<Result<_, _>>()?
+    };
+    let print = |name: &str, seeds: &str, property: &str| {
+        console.print(&fit(&format!("{name:30} {seeds:>6}  {property}\n")));
+    };
+    print("weakening", "seeds", "violated in the simulator");
+    let (mut found, mut tried) = (0, 0);
+    for counterexample in &rows {
+        let name = counterexample.name;
+        if simulated(counterexample).is_err() {
+            print(name, "–", "not simulated");
+            continue;
+        }
+        tried += 1;
+        let (tally, Some(failed)) = search(args, common.seed.unwrap_or(1), Some(counterexample), |_| {})
+        else {
+            print(name, &format!(">{}", args.seeds), "not found");
+            continue;
+        };
+        found += 1;
+        print(name, &tally.runs.to_string(), &failed.1.property);
+        if rows.len() == 1 {
+            save(failed, args, common, console)?;
+        }
+    }
+    let seeds = args.seeds;
+    console.print(&format!(
+        "{found} of {tried} weakenings were detected in the simulator, within {seeds} seeds\n"
+    ));
+    Ok(if found == tried { exit::OK } else { exit::INCOMPLETE })
 }
 
 impl Tally {
-    fn add(&mut self, seed: u64, outcome: Outcome) {
+    /// Adds a trial, and returns its problem.
+    fn add(&mut self, trial: Trial, is_repeated: bool) -> Option<Problem> {
         self.runs += 1;
-        self.repeated += u64::from(is_repeated(seed));
-        self.lost += u64::from(outcome.recovery == Recovery::Impossible);
-        self.events += outcome.events;
-        self.operations += outcome.operations_count;
-        self.passed_us += outcome.passed_us;
-        match outcome.check {
-            Some(check) => *self.checks.entry(check).or_default() += 1,
-            None => self.unchecked += 1,
-        }
-        for (fault, count) in outcome.faults {
+        self.repeated += u64::from(is_repeated);
+        self.operations += trial.operations;
+        self.passed_us += trial.passed_us;
+        for (fault, count) in trial.faults {
             *self.faults.entry(fault).or_default() += count;
         }
+        for property in trial.properties {
+            *self.properties.entry(property.into()).or_default() += 1;
+        }
+        trial.problem
     }
 
     fn line(&self, began: Instant) -> String {
-        let (passed, took) =
-            (Duration::from_micros(self.passed_us).as_secs_f64(), began.elapsed().as_secs_f64());
-        let some = |count: u64, says: &str| {
-            if count == 0 { String::new() } else { says.replace('#', &grouped(count)) }
-        };
+        let [runs, repeated, passed, operations] =
+            [self.runs, self.repeated, self.passed_us / 1_000_000, self.operations].map(grouped);
+        let took = began.elapsed().as_secs_f64();
         let line = format!(
-            "{} runs{}{} · {passed:.0} s of virtual time in {took:.1} s · {} events · {} operations",
-            grouped(self.runs),
-            some(self.repeated, ", # of them twice to compare the results"),
-            some(self.lost, " · in # of them, a majority lost its logs"),
-            grouped(self.events),
-            grouped(self.operations),
+            "{runs} runs, {repeated} of them twice to compare the results · {passed} s of virtual time in {took:.1} s · \
+             {operations} operations"
         );
-        wrap_list(&line, 0) + "\n"
+        wrap_list(&line, 0)
     }
+}
 
-    fn checks(&self) -> String {
-        let counts = self.checks.iter().map(|(check, count)| (check.to_string(), count));
-        let counts = counts.chain([("no further fault".to_string(), &self.unchecked)]);
-        let checks: Vec<_> = counts.map(|(check, count)| format!("{check} {}", grouped(*count))).collect();
-        format!("after recovery  {}\n", wrap_list(&checks.join(" · "), 16))
-    }
-
-    fn faults(&self) -> String {
-        let faults: Vec<_> =
-            self.faults.iter().map(|(fault, count)| format!("{fault} {}", grouped(*count))).collect();
-        format!("faults  {}\n", wrap_list(&faults.join(" · "), 8))
-    }
+/// Lists names with their counts, after a label of 8 columns.
+fn counts(counts: &BTreeMap<String, u64>) -> String {
+    let counts: Vec<_> = counts.iter().map(|(name, count)| format!("{name} {}", grouped(*count))).collect();
+    wrap_list(&counts.join(" · "), 8)
 }
 
 fn shard(text: &str) -> Result<(u64, u64), String> {

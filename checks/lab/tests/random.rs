@@ -1,105 +1,88 @@
-//! Random runs: their plans, their verdicts, and how they are shrunk.
+//! Random runs: their verdicts, how they are shrunk, and the files that repeat them.
 
-use std::collections::BTreeMap;
+use std::path::Path;
 use std::time::Duration;
 
-use raftlab_core::Rule;
-use raftlab_judge::history::{Action, Operation, Outcome as Response};
-use raftlab_lab::random::judge::{check_history, run};
-use raftlab_lab::random::plan::Plan;
-use raftlab_lab::random::run::{Outcome, Recovery};
-use raftlab_lab::random::shrink::shrink;
-use raftlab_lab::scenario::{DataFault, Scenario};
-use raftlab_model::{HostBug, Weakening};
-use raftlab_node::wal::Damage;
-use raftlab_units::exit;
+use raftlab_lab::random::trial::{Trial, shrink};
+use raftlab_runner::report::Check;
+use raftlab_runner::{Report, Setup, Verdict, simulate};
+use raftlab_scenario::Scenario;
+use raftlab_scenario::plan::{LOSSES, Plan};
+use serde_json::Value;
 
-fn outcome(operations: Vec<Operation>) -> Outcome {
-    Outcome {
-        operations_count: operations.len() as u64,
-        operations,
-        incarnations: BTreeMap::new(),
-        fingerprint: 0,
-        events: 0,
-        passed_us: 0,
-        faults: BTreeMap::new(),
-        failure: None,
-        replaced_disks: std::collections::BTreeSet::new(),
-        panicked: None,
-        recovery: Recovery::Recovered,
-        check: None,
-    }
+fn plan(seed: u64) -> Plan {
+    Plan::simulated(seed, Duration::from_secs(20))
 }
 
-fn operation(action: Action, times: (u64, u64), response: Response) -> Operation {
-    Operation::new(1, "x".into(), action, times, response)
+fn without(rule: &str, plan: Plan) -> Plan {
+    Plan { flags: format!("{} --without {rule}", plan.flags), ..plan }
 }
 
-/// False alarms of earlier judges. In seed 73 a replayed core must apply entries in the right order, and in seed 448 a
-/// leader commits its own removal.
-#[test]
-fn correct_runs_have_no_findings() {
-    for seed in [73, 448] {
-        assert_eq!(run(&Plan::new(seed, Duration::from_secs(20)), None).1, None, "seed {seed}");
-    }
+/// Returns the first plan that has a problem without the rule.
+fn failing(rule: &str) -> Plan {
+    let mut plans = (1..100).map(|seed| without(rule, plan(seed)));
+    plans.find(|plan| Trial::of(plan, false).problem.is_some()).expect("a seed violates a property")
 }
 
 /// Each kind of loss, in a cluster that gets that far.
 #[test]
 fn a_server_that_has_lost_data_is_noticed_unless_the_hosts_check_for_it() {
-    for loss in [
-        DataFault::Wipe,
-        DataFault::Restore,
-        DataFault::Rot(Damage::Zeros),
-        DataFault::Rot(Damage::LastSegment),
-    ] {
-        let plan = Plan { faults: Vec::new(), loss: Some(loss), ..Plan::new(1, Duration::from_secs(1)) };
-        let (outcome, finding) = run(&plan, None);
-        assert_eq!(
-            (finding, outcome.faults["disk_rot"] + outcome.faults["disk_replaced"]),
-            (None, 1),
-            "{loss:?}"
-        );
-        let finding = run(&plan, Some(Weakening::HostBug(HostBug::WipedServerReturns))).1;
-        assert!(finding.is_some(), "{loss:?}");
+    for loss in LOSSES {
+        let plan =
+            Plan { faults: Vec::new(), loss: Some(loss), ..Plan::simulated(1, Duration::from_secs(1)) };
+        let Trial { problem, faults, .. } = Trial::of(&plan, true);
+        let losses: u64 = ["disk_rot", "disk_replaced"].iter().filter_map(|name| faults.get(*name)).sum();
+        assert_eq!((problem, losses), (None, 1), "{loss:?}");
+        assert!(Trial::of(&without("new-disk-new-name", plan), false).problem.is_some(), "{loss:?}");
     }
-}
-
-#[test]
-fn contradicting_responses_are_found() {
-    let put = || operation(Action::Put("1".into()), (0, 1), Response::Done);
-    let read =
-        |value: Option<&str>| operation(Action::Get, (2, 3), Response::Read(value.map(str::to_string)));
-    assert_eq!(check_history(&mut outcome(vec![put(), read(Some("1"))])), None);
-    let finding = check_history(&mut outcome(vec![put(), read(None)])).unwrap();
-    assert_eq!((finding.property.as_str(), finding.exit), ("linearizability", exit::NOT_LINEARIZABLE));
-    assert_eq!(check_history(&mut outcome(Vec::new())), None, "an empty history is not a violation");
 }
 
 #[test]
 fn a_shrunk_run_violates_the_same_property() {
-    let rule = Some(Weakening::Rule(Rule::CommitOwnTerm));
-    let broken = |seed| {
-        Some((
-            Plan::new(seed, Duration::from_secs(20)),
-            run(&Plan::new(seed, Duration::from_secs(20)), rule).1?,
-        ))
-    };
-    let (plan, broken) = (1..50).find_map(broken).expect("a seed violates a property without the rule");
-    let (size, property) = (plan.faults.len(), broken.property.clone());
-    let (smaller, same) = shrink(plan, broken, rule);
-    assert!(smaller.faults.len() < size.max(1), "{} of {size} are left", smaller.faults.len());
-    assert_eq!(same.property, property);
-    assert_eq!(run(&smaller, rule).1, Some(same), "the smaller run is deterministic");
-    assert_eq!(run(&smaller, None).1, None, "the smaller run violates nothing with the rule");
+    let large = failing("commit-own-term");
+    let problem = Trial::of(&large, false).problem.unwrap();
+    let (small, same) = shrink(large.clone(), problem.clone());
+    assert!(small.faults.len() < large.faults.len().max(1), "{} faults are left", small.faults.len());
+    assert_eq!(same.property, problem.property);
+    assert_eq!(Trial::of(&small, true).problem, Some(same), "the smaller run is deterministic");
+    let correct = Plan { flags: plan(small.seed).flags, ..small };
+    assert_eq!(Trial::of(&correct, false).problem, None, "the smaller run violates nothing with the rule");
+}
+
+/// `raftlab run` takes all samples and the web lab fewer, but looking at servers does not change what they do.
+#[test]
+fn the_text_of_a_failure_repeats_it_exactly_whatever_is_sampled() {
+    use raftlab_runner::record::{Fact, Samples};
+    for rule in ["commit-own-term", "persist-vote", "only-leader-appends"] {
+        let plan = failing(rule);
+        let run = |scenario, samples| {
+            let record = simulate(Setup { samples, ..Setup::new(scenario) }).unwrap().record;
+            let fingerprint = record.log.into_iter().find(|entry| matches!(entry.fact, Fact::Fingerprint(_)));
+            (fingerprint.expect("a fingerprint"), record.history)
+        };
+        let original = run(plan.scenario(), Samples::None);
+        for samples in [Samples::Status, Samples::All] {
+            assert!(run(Scenario::parse("file", &plan.text()).unwrap(), samples) == original, "{rule}");
+        }
+    }
 }
 
 #[test]
-fn every_plan_can_be_written_as_a_scenario() {
-    for seed in 0..200 {
-        let plan = Plan::new(seed, Duration::from_secs(20));
-        let text = plan.scenario(format!("Seed {seed}.")).to_string();
-        let parsed = Scenario::parse("random.scenario", &text);
-        assert!(parsed.is_ok(), "{}\n{text}", parsed.unwrap_err());
-    }
+fn a_failure_is_a_file_that_run_repeats() {
+    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("random-failure");
+    let _ = std::fs::remove_dir_all(&dir);
+    let found =
+        crate::lab().args(["random", "--without", "commit-own-term", "--dir"]).arg(&dir).output().unwrap();
+    assert!(found.status.success(), "{found:?}");
+    let file = dir.join(format!("seed-{}.scenario", failing("commit-own-term").seed));
+    let scenario = Scenario::parse("file", &std::fs::read_to_string(&file).unwrap()).unwrap();
+    let run = simulate(Setup::new(scenario)).unwrap();
+    let verdict = Report::new(run.record, &run.journals).verdict;
+    let violated = verdict.of_check(&Check::Property("commit rule")).unwrap();
+    assert_eq!(violated.verdict, Verdict::Violated);
+
+    let again = crate::lab().arg("run").arg(&file).arg("--dir").arg(dir.join("run")).output().unwrap();
+    assert_eq!(again.status.code(), Some(Verdict::Violated.exit().into()), "{again:?}");
+    let report: Value = serde_json::from_slice(&std::fs::read(dir.join("run/report.json")).unwrap()).unwrap();
+    assert_eq!(report["summary"], verdict.summary());
 }

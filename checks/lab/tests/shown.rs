@@ -136,8 +136,7 @@ fn the_table_of_weakenings_is_complete_and_correct(share: Share) {
         "retry-executes-once",
     ]) {
         let output = crate::lab()
-            .args(["random", "--without", rule, "--seeds", "64"])
-            .current_dir(checks_dir().join(".."))
+            .args(["random", "--without", rule, "--seeds", "64", "--no-shrink"])
             .env("COLUMNS", "300")
             .output()
             .expect("lab runs");
@@ -147,10 +146,15 @@ fn the_table_of_weakenings_is_complete_and_correct(share: Share) {
 }
 long_test!(the_table_of_weakenings_is_complete_and_correct);
 
-/// The second run replaces a disk. The bug shows in neither run.
+/// The plan of this seed replaces a disk. The bug does not show in the run.
 #[test]
 fn a_host_bug_is_not_blamed_for_a_lost_disk() {
-    let arguments = ["random", "--without", "vote-check-with-grant", "--seeds", "2", "--seed", "1"];
+    let loses = |seed: &u64| {
+        let plan = raftlab_scenario::plan::Plan::simulated(*seed, std::time::Duration::from_secs(20));
+        plan.text().contains("wipe-disk")
+    };
+    let seed = (1..1000).find(loses).expect("a seed replaces a disk").to_string();
+    let arguments = ["random", "--without", "vote-check-with-grant", "--seeds", "1", "--seed", &seed];
     let output = crate::lab().args(arguments).output().expect("lab runs");
     let output = String::from_utf8_lossy(&output.stdout);
     assert!(output.contains("0 of 1 "), "{output}");

@@ -132,11 +132,11 @@ fn random_runs_violate_nothing() {
     assert_eq!(text.matches(" runs").count(), 1, "the result is printed once: {text}");
     let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
     let (_, counts) = words.split_once(" faults ").unwrap();
-    let (faults, recoveries) = counts.split_once(" after recovery ").unwrap();
+    let (faults, recoveries) = counts.split_once(" checked ").unwrap();
     for fault in [
         "clock_jump",
         "clock_rate",
-        "disk_error",
+        "exit",
         "disk_rot",
         "disk_slow",
         "disk_stall",
@@ -150,7 +150,12 @@ fn random_runs_violate_nothing() {
     ] {
         assert!(count(faults, &format!("{fault} ")) > 0, "{fault}: {faults}");
     }
-    for recovery in ["rejoins ", "and a follower is cut ", "receives nothing ", "disk stalls "] {
+    for recovery in [
+        "does not disrupt the leader ",
+        "link cannot depose the leader ",
+        "nothing cannot depose the leader ",
+        "stalled disk is replaced ",
+    ] {
         assert!(count(recoveries, recovery) > 0, "{recovery}: {recoveries}");
     }
 }

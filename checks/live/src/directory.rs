@@ -175,7 +175,7 @@ pub fn judge(dir: &Path) -> Result<Report, Failure> {
 /// # Errors
 ///
 /// If a file cannot be written.
-pub fn save(dir: &Path, Run { record, journals, metrics }: &Run) -> Result<(), Failure> {
+pub fn save(dir: &Path, Run { record, journals, metrics, .. }: &Run) -> Result<(), Failure> {
     fs::write(dir.join("metrics.prom"), metrics::together(metrics))?;
     if record.setup.is_simulated() {
         for server in record.server_names() {

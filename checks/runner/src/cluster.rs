@@ -92,7 +92,8 @@ impl Cluster {
         self.register(name, JoinMode::Joining)
     }
 
-    fn is_known(&self, name: NodeId) -> bool {
+    /// Returns whether a server is or was in the cluster.
+    pub(crate) fn is_known(&self, name: NodeId) -> bool {
         self.run.record().servers.contains_key(&name)
     }
 
@@ -238,7 +239,8 @@ impl Cluster {
     pub fn finish(&self) -> Result<Run, Failure> {
         let journals = self.backend.finish();
         let metrics = std::mem::take(&mut *self.run.pages());
-        Ok(Run { record: self.run.finish(), journals: journals?, metrics })
+        let fired = self.run.fault_counts().totals();
+        Ok(Run { record: self.run.finish(), journals: journals?, metrics, fired })
     }
 
     /// Returns an error if a server is not running.

@@ -28,7 +28,7 @@ pub async fn play(cluster: &Cluster) {
                     return run.add(Fact::StepDone);
                 }
             }
-            Command::Violates(_) => {}
+            Command::Violates(_) | Command::Seed(_) => {}
             command => {
                 if let Err(Failure { exit, message }) = act::carry_out(cluster, command).await {
                     let message = format!("{}:{}: `{command}`: {message}", scenario.name, step.line);

@@ -31,6 +31,8 @@ pub struct Run {
     pub journals: Journals,
     /// Last page of metrics of each server, by name.
     pub metrics: BTreeMap<String, String>,
+    /// How often each kind of fault took effect, by the name of its counter.
+    pub fired: BTreeMap<String, u64>,
 }
 
 /// The servers' own recordings, from which the properties of Raft are checked.
@@ -194,11 +196,12 @@ pub struct Record {
 }
 
 impl Setup {
-    /// Returns the settings for a scenario in the simulator: seed 1, with journals and all samples.
+    /// Returns the settings for a scenario in the simulator: its seed or 1, with journals and all samples.
     pub fn new(scenario: Scenario) -> Setup {
         let (initial_voters, flags) = scenario.founding();
         let command = format!("raftlab run {}", scenario.name);
-        Setup { command, flags, scenario: Some(scenario), ..Setup::by_hand(initial_voters) }
+        let seed = scenario.seed().unwrap_or(1);
+        Setup { command, seed, flags, scenario: Some(scenario), ..Setup::by_hand(initial_voters) }
     }
 
     /// Returns the settings for a cluster that follows no scenario.

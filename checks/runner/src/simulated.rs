@@ -7,7 +7,7 @@ mod advance;
 mod clients;
 pub mod host_bugs;
 pub mod spec;
-pub mod workers;
+mod workers;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -19,6 +19,7 @@ use futures_util::FutureExt;
 use parking_lot::{Mutex, MutexGuard};
 use raftlab_core::{Change, NodeId, Span};
 use raftlab_judge::journals::Recorder;
+use raftlab_model::{catch_panic, panic_message};
 use raftlab_node::api::StatusDocument;
 use raftlab_node::chaos::{Direction, DiskFault, LinkFault};
 use raftlab_node::load::STOP_TIMEOUT;
@@ -26,7 +27,7 @@ use raftlab_node::replica::Observer;
 use raftlab_scenario::{DataFault, Injection, Load, Proposal};
 pub use raftlab_sim::server::CLUSTER;
 use raftlab_sim::server::Server;
-use raftlab_sim::{ClientId, ClientRequest, ClientResponse, Durations, JoinMode, World, WorldObserver};
+use raftlab_sim::{ClientId, ClientRequest, ClientResponse, JoinMode, World, WorldObserver};
 use raftlab_units::{Failure, micros};
 
 use self::advance::Inner;
@@ -35,7 +36,7 @@ use self::workers::request;
 use crate::backend::{Backend, LogRepair, Pending, Request, Work, ready};
 use crate::cluster::Cluster;
 use crate::play::play;
-use crate::record::{Fact, Journals, Run, Setup};
+use crate::record::{Fact, Journals, Run, ServerFailure, Setup};
 use crate::recording::{Listener, Recording};
 
 /// Name of this backend.
@@ -52,7 +53,6 @@ const PROPOSAL_TIMEOUT: Span = Span(1_000_000);
 pub struct Simulated {
     run: Arc<Recording>,
     inner: Mutex<Inner>,
-    recorder: Recorder,
 }
 
 /// Records the inputs of every core, unless the run has no journals.
@@ -89,8 +89,16 @@ pub fn simulate_with(setup: Setup, listener: Listener) -> Result<Run, Failure> {
         play(&cluster).await;
         cluster.shut_down().await
     };
-    run.now_or_never()
-        .unwrap_or_else(|| Err(Failure::internal("a simulation without a limit has reached it")))
+    // A core without one of its rules may panic, or never stop sending. What happened until then is still judged.
+    cluster.run.add(match catch_panic(|| run.now_or_never()) {
+        Ok(Some(run)) => return run,
+        Ok(None) => {
+            Fact::Stopped(Failure::data("servers exchange messages without end: --max-inputs is reached"))
+        }
+        Err(panic) => Fact::Panic(panic_message(&*panic)),
+    });
+    cluster.run.abandon_requests();
+    cluster.finish()
 }
 
 /// Creates a simulated cluster whose servers are not running yet. Its futures are ready at once, so they need no runtime.
@@ -103,7 +111,8 @@ pub fn cluster(setup: Setup, listener: Listener, steps_max: u64) -> Result<Clust
     let recorder = Recorder::default();
     let inputs = Box::new(Inputs(setup.is_recorded.then(|| recorder.clone())));
     let (without, flags) = spec::without(&setup.flags)?;
-    let world = World::new(setup.seed, spec::spec(&flags)?, Durations::default(), inputs);
+    let settings = spec::settings(&flags)?;
+    let world = World::new(setup.seed, settings.spec, settings.durations, inputs);
     let mut world = host_bugs::weaken(world, without);
     world.limit_events(steps_max);
     let clock = Arc::clone(world.clock());
@@ -116,13 +125,15 @@ pub fn cluster(setup: Setup, listener: Listener, steps_max: u64) -> Result<Clust
         sample_at: 0,
         stops: 0,
         steps_max,
+        recorder,
+        settings,
     };
-    Cluster::new(Arc::clone(&run), Box::new(Simulated { run, inner: Mutex::new(inner), recorder }))
+    Cluster::new(Arc::clone(&run), Box::new(Simulated { run, inner: Mutex::new(inner) }))
 }
 
 /// Injects a fault into a world. Returns details for people, which may be empty, or `None` if the fault had no effect.
 /// The client `operator` requests membership changes and leadership transfers.
-pub fn inject(world: &mut World, operator: ClientId, injection: &Injection) -> Option<String> {
+fn inject(world: &mut World, operator: ClientId, injection: &Injection) -> Option<String> {
     let had_effect = match injection {
         Injection::Kill(server) => world.kill(*server),
         Injection::CutPower(server) => {
@@ -253,7 +264,7 @@ impl Backend for Simulated {
     }
 
     fn set_flags(&self, flags: &[String]) -> Result<(), Failure> {
-        self.inner().world.set_spec(spec::spec(&spec::without(flags)?.1)?);
+        self.inner().world.set_spec(spec::settings(&spec::without(flags)?.1)?.spec);
         Ok(())
     }
 
@@ -354,7 +365,8 @@ impl Backend for Simulated {
 
     fn start_load(&self, load: &Load) -> Result<(), Failure> {
         let mut inner = self.inner();
-        let crew = Crew::begin(&mut inner.world, &self.run, load);
+        let only: Vec<_> = self.run.servers().into_iter().filter(|_| inner.settings.pins_clients).collect();
+        let crew = Crew::begin(&mut inner.world, &self.run, load, &only);
         inner.crew = Some(crew);
         Ok(())
     }
@@ -366,9 +378,7 @@ impl Backend for Simulated {
         }
         let until = inner.world.now().0 + micros(STOP_TIMEOUT);
         inner.advance(&self.run, until, None);
-        if let Some(crew) = inner.crew.take() {
-            crew.end(inner.world.now().0, &self.run);
-        }
+        inner.end_load(&self.run);
         ready(())
     }
 
@@ -388,7 +398,15 @@ impl Backend for Simulated {
     }
 
     fn finish(&self) -> Result<Journals, Failure> {
-        self.run.add(Fact::Fingerprint(self.inner().world.fingerprint()));
-        Ok(if self.run.setup.is_recorded { Journals::Inputs(self.recorder.take()) } else { Journals::None })
+        let (run, inner) = (&self.run, &mut *self.inner());
+        inner.end_load(run);
+        for server in inner.world.servers() {
+            run.fault_counts().update(server.id, 1, &server.fired.counts());
+            if let Some(failure) = server.failure.clone() {
+                run.add_failure(run.now(), server.id, ServerFailure::Unexplained, failure, None);
+            }
+        }
+        run.add(Fact::Fingerprint(inner.world.fingerprint()));
+        Ok(if self.run.setup.is_recorded { Journals::Inputs(inner.recorder.take()) } else { Journals::None })
     }
 }

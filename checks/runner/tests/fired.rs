@@ -20,7 +20,7 @@ fn incarnations_are_added_up_and_late_reports_are_ignored() {
     fault_counts.update(N1, 1, &link_cut(9));
     fault_counts.update(N1, 2, &link_cut(4));
     assert_eq!(fault_counts.fired(N1, "link_cut"), 7);
-    assert_eq!(fault_counts.counts()["n1"], link_cut(7));
+    assert_eq!(fault_counts.totals()["link_cut"], 7);
 }
 
 #[test]

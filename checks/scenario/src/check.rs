@@ -13,6 +13,14 @@ use crate::{Command, Fault, Member, Mistake, Proposal, Step, Target};
 /// hashicorp/raft that name no program, path or address. A list of forbidden flags would miss the next one that etcd adds.
 const HARMLESS: &[&str] = &[
     "without",
+    "disregard-votes",
+    "message-entries",
+    "chunk-bytes",
+    "segment-bytes",
+    "link-latency",
+    "sync-latency",
+    "pin-clients",
+    "max-inputs",
     "fsync",
     "log-level",
     "http-threads",
@@ -85,6 +93,12 @@ pub fn servers(steps: &[Step]) -> impl Iterator<Item = (usize, Mistake)> + '_ {
             Command::Up { servers, .. } => {
                 now.extend((1..=*servers).map(NodeId));
                 ever.extend(&now);
+                None
+            }
+            // A proposal may name a removed server, to show that the leader refuses it.
+            Command::Member(Member::ProposeAdd { server, .. })
+                if ever.contains(server) && !now.contains(server) =>
+            {
                 None
             }
             Command::Member(Member::Add(server) | Member::ProposeAdd { server, .. })

@@ -25,6 +25,8 @@ pub enum Command {
         /// Additional flags for each server.
         flags: Vec<String>,
     },
+    /// Sets the seed of the whole run, unless the command line has one.
+    Seed(u64),
     /// Starts clients that send requests while the scenario continues.
     Load(Load),
     /// Stops the clients.
@@ -133,6 +135,9 @@ pub const COMMANDS: &[Form<Command>] = &[
             Ok(Command::Up { servers, flags: words.take_all() })
         },
     ),
+    Form("seed 17", "sets the seed of the whole run, unless the command line has one", |words| {
+        words.number("a seed", 0..=u64::MAX).map(Command::Seed)
+    }),
     Form(
         "load 8 clients [for 10s] [reads 1:1] [keys 16] [rate 500]",
         "starts clients that send requests while the scenario continues; `rate` is the maximum per second, for all together",
@@ -315,6 +320,7 @@ impl fmt::Display for Command {
         let named = |name: &str, default: &str| option("as", (name != default).then_some(name));
         match self {
             Command::Up { servers, flags } => write!(f, "up {servers}{}", spaced(flags)),
+            Command::Seed(seed) => write!(f, "seed {seed}"),
             Command::Load(load) => write!(f, "load {load}"),
             Command::StopLoad => f.write_str("stop-load"),
             Command::Wait(time) => write!(f, "wait {}", Time(*time)),

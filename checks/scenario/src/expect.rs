@@ -33,6 +33,8 @@ pub enum Expected {
     /// All running servers follow the same leader, and have applied everything that was committed when the waiting
     /// began.
     AllCaughtUp,
+    /// As [`AllCaughtUp`](Expected::AllCaughtUp), but only for servers in the leader's configuration.
+    MembersCaughtUp,
     /// The leader's committed configuration has this many voters.
     Voters(u64),
     /// A request that was sent after the last fault or repair succeeds after the waiting began.
@@ -61,6 +63,8 @@ pub enum Expected {
     Installed(NodeId),
     /// The same server stays leader in the same term until the timeout, and no server is in a higher term.
     SameLeader,
+    /// This server stays leader in the same term until the timeout. Other servers may be in higher terms.
+    StaysLeader(NodeId),
     /// Another server becomes leader at least this many times.
     LeaderChanges(u64),
     /// Two servers are leaders at the same time, and each hears a majority of the voters that it knows.
@@ -98,6 +102,7 @@ pub const CONDITIONS: &[Form<Expected>] = &[
     Form("all caught up", "all running servers follow one leader, and have applied all its commits", |_| {
         Ok(Expected::AllCaughtUp)
     }),
+    Form("members caught up", "the same for the leader's configuration", |_| Ok(Expected::MembersCaughtUp)),
     Form("a request succeeds", "a request that was sent after the last fault succeeds", |_| {
         Ok(Expected::RequestSucceeds)
     }),
@@ -116,6 +121,9 @@ pub const CONDITIONS: &[Form<Expected>] = &[
     }),
     Form("5 voters", "the committed configuration has this many voters", |words| {
         words.number("a number of voters", 1..=SERVERS_MAX).map(Expected::Voters)
+    }),
+    Form("n1 stays leader", "as `same leader`, but other servers may be in higher terms", |words| {
+        words.name().map(Expected::StaysLeader)
     }),
     Form("n1 down", "the process has ended", |words| words.name().map(Expected::Down)),
     Form(
@@ -156,7 +164,7 @@ impl Expect {
 impl Expected {
     /// Returns whether the condition must be true all the time until the timeout. The others must be true once.
     pub fn is_lasting(&self) -> bool {
-        matches!(self, Expected::SameLeader)
+        matches!(self, Expected::SameLeader | Expected::StaysLeader(_))
     }
 
     fn preposition(&self) -> &'static str {
@@ -167,9 +175,10 @@ impl Expected {
     pub(crate) fn server(&self) -> Option<NodeId> {
         match *self {
             Expected::Leader(server) | Expected::Value { at: server, .. } => server,
-            Expected::Down(server) | Expected::Truncated(server) | Expected::Installed(server) => {
-                Some(server)
-            }
+            Expected::Down(server)
+            | Expected::StaysLeader(server)
+            | Expected::Truncated(server)
+            | Expected::Installed(server) => Some(server),
             _ => None,
         }
     }
@@ -200,6 +209,8 @@ impl fmt::Display for Expected {
             Expected::Leader(Some(server)) => write!(f, "leader {server}"),
             Expected::NoLeader => f.write_str("no leader"),
             Expected::AllCaughtUp => f.write_str("all caught up"),
+            Expected::MembersCaughtUp => f.write_str("members caught up"),
+            Expected::StaysLeader(server) => write!(f, "{server} stays leader"),
             Expected::Voters(voters) => write!(f, "{voters} voters"),
             Expected::RequestSucceeds => f.write_str("a request succeeds"),
             Expected::Down(server) => write!(f, "{server} down"),

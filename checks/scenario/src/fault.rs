@@ -259,7 +259,7 @@ pub const FAULTS: &[Form<Fault>] = &[
     Form("wipe-disk SERVER", "empties a stopped server's data directory, as a missing mount does", |words| {
         Ok(Fault::Data(words.target()?, DataFault::Wipe))
     }),
-    Form("copy-disk SERVER", "makes a copy of a stopped server's log", |words| {
+    Form("copy-disk SERVER", "makes a copy of a server's log", |words| {
         Ok(Fault::Data(words.target()?, DataFault::Copy))
     }),
     Form("restore-disk SERVER", "replaces a stopped server's log with that copy", |words| {

@@ -20,10 +20,8 @@ mod command;
 mod error;
 mod expect;
 mod fault;
-mod generate;
 pub mod library;
-mod script;
-mod soak;
+pub mod plan;
 mod words;
 
 use std::fmt;
@@ -34,9 +32,6 @@ pub use self::command::{Command, KEY_PREFIX, Load, Measure, Member, Operate, Vio
 pub use self::error::{Mistake, ScenarioError};
 pub use self::expect::{Expect, Expected, ExpectedOutcome};
 pub use self::fault::{DataFault, Fault, Injection, Proposal, Target};
-pub use self::generate::{Faults, Random};
-pub use self::script::Script;
-pub use self::soak::soak;
 pub use self::words::Time;
 
 /// Maximum number of voters.
@@ -131,6 +126,13 @@ impl Scenario {
             Some(Command::Up { servers, flags }) => (*servers, flags.clone()),
             _ => (0, Vec::new()),
         }
+    }
+
+    /// Returns the seed that the scenario sets.
+    pub fn seed(&self) -> Option<u64> {
+        self.steps
+            .iter()
+            .find_map(|step| if let Command::Seed(seed) = step.command { Some(seed) } else { None })
     }
 
     /// Returns the properties that the run violates on purpose.

@@ -4,4 +4,4 @@ mod fault;
 mod fuzz;
 mod language;
 mod library;
-mod soak;
+mod plan;

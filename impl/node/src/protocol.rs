@@ -136,7 +136,12 @@ impl Protocol {
     }
 }
 
-fn parse<T: FromStr>(value: &str, expected: &str) -> Result<T, String> {
+/// Parses the value of a flag.
+///
+/// # Errors
+///
+/// Returns that it must be as `expected`.
+pub fn parse<T: FromStr>(value: &str, expected: &str) -> Result<T, String> {
     value.parse().map_err(|_| format!("it must be {expected}"))
 }
 

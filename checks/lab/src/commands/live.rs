@@ -11,7 +11,8 @@ use raftlab_live::control::{Connection, Reply, RunStatus, STATUS, ServerStatus};
 use raftlab_node::chaos::FaultCount;
 use raftlab_runner::Setup;
 use raftlab_runner::cluster::Cluster;
-use raftlab_scenario::{Command, Fault, Load, Member, Target, Time};
+use raftlab_scenario::plan::Plan;
+use raftlab_scenario::{Command, Fault, Member, Target, Time};
 use raftlab_units::{Failure, exit};
 
 use super::start::{On, RunOptions, Start};
@@ -59,11 +60,10 @@ pub(super) fn first_steps(cluster: &Cluster, dir: &Path) -> String {
 
 /// `raftlab random --on WHERE`: random faults under load, on real processes.
 pub(super) fn soak(args: &RandomArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
-    let RandomArgs { on, lasts, nodes, run, .. } = args;
+    let RandomArgs { on, duration, nodes, run, .. } = args;
     let seed = common.seed.unwrap_or_else(super::random_seed);
-    let load = Load { clients: 8, keys: 64, rate: Some(200), ..Load::default() };
-    let command = format!("raftlab random --on {on} --for {} --nodes {nodes}", Time(*lasts));
-    let setup = Setup { command, ..Setup::new(raftlab_scenario::soak(seed, *lasts, *nodes, load)) };
+    let command = format!("raftlab random --on {on} --for {} --nodes {nodes}", Time(*duration));
+    let setup = Setup { command, ..Setup::new(Plan::real(seed, *duration, *nodes).scenario()) };
     Start::new(*on, setup, Some(seed)).with(run).run(common, console)
 }
 

@@ -81,9 +81,10 @@ impl On {
 }
 
 impl Start {
-    /// Prepares a run. Without a seed, the simulator uses the one for which the scenario was written, and processes get a
-    /// random one.
+    /// Prepares a run. Without a seed here or in the scenario, the simulator uses the one for which the scenario was written,
+    /// and processes get a random one.
     pub fn new(on: On, setup: Setup, seed: Option<u64>) -> Start {
+        let seed = seed.or_else(|| setup.scenario.as_ref()?.seed());
         let seed = seed.unwrap_or_else(|| if on == On::Sim { setup.seed } else { super::random_seed() });
         Start { on, setup: Setup { seed, ..setup }, keeps_data: false }
     }

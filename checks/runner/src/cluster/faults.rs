@@ -39,10 +39,12 @@ pub async fn inject(cluster: &Cluster, fault: &Fault, is_required: bool) -> Resu
             if stopped.is_empty() {
                 return Err(Failure::data("all servers are already running"));
             }
+            // One server that refuses to start does not keep the others down.
+            let mut started = Ok(());
             for server in stopped {
-                start(server).await?;
+                started = started.and(start(server).await);
             }
-            return Ok(());
+            return started;
         }
         Fault::MoveLog { server: Target::Server(server), .. } => {
             cluster.stop(*server).await?;
@@ -90,7 +92,9 @@ fn check(cluster: &Cluster, fault: &mut Fault) -> Result<(), Failure> {
         {
             return Err(Failure::data(format!("{from} has no link to itself")));
         }
-        Fault::Data(Target::Server(server), _) if cluster.backend.is_up(*server) => {
+        Fault::Data(Target::Server(server), data)
+            if *data != DataFault::Copy && cluster.backend.is_up(*server) =>
+        {
             let message = format!("{server} is running: `stop {server}` before you touch its disk");
             return Err(Failure::data(message));
         }

@@ -38,7 +38,7 @@ pub async fn carry_out(cluster: &Cluster, command: &Command) -> Result<(), Failu
         Command::Measure(measure) => crate::cluster::measure::measure(cluster, measure).await?,
         Command::Restart { flags } => restart(cluster, flags).await?,
         Command::Operate(operate) => submit(cluster, operate).await?,
-        Command::Up { .. } | Command::Expect(_) | Command::Violates(_) | Command::Down => {
+        Command::Up { .. } | Command::Seed(_) | Command::Expect(_) | Command::Violates(_) | Command::Down => {
             return Err(Failure::data(format!("`{command}` is only possible in a scenario")));
         }
     }

@@ -9,7 +9,7 @@ use raftlab_node::operation::Outcome;
 use raftlab_node::role::Role;
 use raftlab_scenario::{Expect, Expected, ExpectedOutcome};
 
-use super::members::voters_of;
+use super::members::{standing, voters_of};
 use crate::backend::LogRepair;
 use crate::cluster::view::View;
 use crate::cluster::{Cluster, LOOKS_EVERY};
@@ -85,14 +85,14 @@ pub async fn check(cluster: &Cluster, expect: &Expect) -> Checked {
         rivals_since: None,
     };
     // A change of leader leaves a higher term behind, so `same leader` can poll less often.
-    let interval = if expect.what == Expected::SameLeader { 10 * LOOKS_EVERY } else { LOOKS_EVERY };
+    let interval = if expect.what.is_lasting() { 10 * LOOKS_EVERY } else { LOOKS_EVERY };
     loop {
         before.see(&view, cluster.run.now());
         let holds = is_true(cluster, &view, &expect.what, &before).await;
         let waited = cluster.run.since(began);
         let is_over = waited >= expect.within;
         // `same leader` must be true all the time; everything else only once.
-        let is_decided = if expect.what == Expected::SameLeader { !holds } else { holds };
+        let is_decided = if expect.what.is_lasting() { !holds } else { holds };
         if is_decided || is_over {
             let details = match &expect.what {
                 _ if !holds => {
@@ -110,8 +110,7 @@ pub async fn check(cluster: &Cluster, expect: &Expect) -> Checked {
         cluster.backend.sleep(interval.min(expect.within.saturating_sub(waited))).await;
         before.looked = cluster.run.now();
         // If polling the servers times out early, no leader is seen, and `same leader` would wrongly fail.
-        let waited =
-            if expect.what == Expected::SameLeader { Duration::ZERO } else { cluster.run.since(began) };
+        let waited = if expect.what.is_lasting() { Duration::ZERO } else { cluster.run.since(began) };
         view = cluster.look_within(expect.within.saturating_sub(waited).max(ANSWERS_WITHIN)).await;
     }
 }
@@ -140,7 +139,15 @@ async fn is_true(cluster: &Cluster, view: &View, what: &Expected, before: &Befor
         Expected::Leader(None) => leader.is_some(),
         Expected::Leader(Some(server)) => leader.is_some_and(|leader| leader.server == server.to_string()),
         Expected::NoLeader => !view.may_have_leader(),
-        Expected::AllCaughtUp => leader.is_some_and(|leader| are_caught_up(view, leader, before.index())),
+        Expected::AllCaughtUp | Expected::MembersCaughtUp => leader.is_some_and(|leader| {
+            let counts = |server: &NodeId| {
+                *what == Expected::AllCaughtUp || standing(leader, &server.to_string()).is_some()
+            };
+            let mut statuses = view.0.iter().filter(|(server, _)| counts(server));
+            statuses.all(|(_, status)| {
+                status.as_ref().is_some_and(|status| is_caught_up(status, leader, before.index()))
+            })
+        }),
         Expected::Voters(voters) => {
             leader.is_some_and(|leader| voters_of(leader) == *voters && leader.commit >= before.index())
         }
@@ -171,6 +178,10 @@ async fn is_true(cluster: &Cluster, view: &View, what: &Expected, before: &Befor
             let now = view.of_leader().map(|leader| (leader.server.clone(), leader.term));
             before.leads.as_ref().is_some_and(is_higher) && now == before.leads
         }
+        Expected::StaysLeader(server) => {
+            let now = view.of_leader().map(|leader| (leader.server.clone(), leader.term));
+            view.leader() == Some(*server) && now == before.leads
+        }
         Expected::LeaderChanges(changes) => before.changes >= *changes,
         Expected::TwoLeaders => {
             // A deposed leader, too, heard its majority a moment ago.
@@ -192,16 +203,11 @@ fn is_expected(outcome: &Outcome, expected: &ExpectedOutcome) -> bool {
     }
 }
 
-/// Returns whether all running servers follow the leader, have applied everything up to `commit`, and know the same
-/// members as the leader.
-fn are_caught_up(view: &View, leader: &StatusDocument, commit: u64) -> bool {
-    view.0.values().all(|status| {
-        status.as_ref().is_some_and(|status| {
-            (status.term, &status.leader) == (leader.term, &leader.leader)
-                && status.applied >= commit
-                && standings(status) == standings(leader)
-        })
-    })
+/// Returns whether a server follows the leader, has applied everything up to `commit`, and knows the same members.
+fn is_caught_up(status: &StatusDocument, leader: &StatusDocument, commit: u64) -> bool {
+    (status.term, &status.leader) == (leader.term, &leader.leader)
+        && status.applied >= commit
+        && standings(status) == standings(leader)
 }
 
 /// Returns the members that a server knows, each with `voter` or `learner`. Addresses are left out, because not every

@@ -31,7 +31,10 @@ pub async fn change(cluster: &Cluster, member: &Member) -> Result<(), Failure> {
         Member::Remove(target) => remove(cluster, resolve(cluster, *target, LEADS_WITHIN).await?).await,
         Member::Grow(voters) => grow(cluster, *voters).await,
         Member::ProposeAdd { server, name } => {
-            cluster.add(*server)?;
+            // A removed server can be proposed, to show that the leader refuses it.
+            if !cluster.is_known(*server) || cluster.run.server(*server).is_ok() {
+                cluster.add(*server)?;
+            }
             cluster.backend.submit(name, Request::Change(Proposal::Add(*server)))
         }
         Member::MoveLeader(target) => {
@@ -77,7 +80,8 @@ async fn remove(cluster: &Cluster, server: NodeId) -> Result<(), Failure> {
     let name = server.to_string();
     until(cluster, &format!("removing {server}"), |leader| match standing(leader, &name) {
         Some(_) => Next::Request(Proposal::Remove(server)),
-        None => Next::Done,
+        // Until then, the cluster may still need the server.
+        None => Next::Commit,
     })
     .await?;
     cluster.run.add_change(cluster.run.now(), server, ChangeKind::Removed);
@@ -115,6 +119,8 @@ async fn move_leader(cluster: &Cluster, server: NodeId) -> Result<(), Failure> {
 enum Next {
     Request(Proposal),
     Wait,
+    /// The leader shows the change, which is done once it is committed.
+    Commit,
     Done,
 }
 
@@ -122,13 +128,24 @@ enum Next {
 async fn until(cluster: &Cluster, what: &str, next: impl Fn(&StatusDocument) -> Next) -> Result<(), Failure> {
     let began = cluster.run.now();
     let mut why = "there is no leader".to_string();
+    // Whether a request has succeeded, and the term and last index of the leader when it first showed the change.
+    let (mut is_confirmed, mut shown) = (false, None);
     loop {
         if let Some(leader) = cluster.look().await.of_leader() {
             match next(leader) {
                 Next::Done => return Ok(()),
+                Next::Commit => {
+                    shown =
+                        shown.filter(|(term, _)| *term == leader.term).or(Some((leader.term, leader.last)));
+                    if is_confirmed || shown.is_some_and(|(_, last)| leader.commit >= last) {
+                        return Ok(());
+                    }
+                    why = "the change is not committed".into();
+                }
                 Next::Wait => why = "the server has not caught up".into(),
                 Next::Request(proposal) => {
                     let changed = cluster.backend.change(proposal).await;
+                    is_confirmed |= changed.is_ok();
                     why = changed.err().unwrap_or_else(|| "the leader does not show the change yet".into());
                 }
             }
@@ -141,7 +158,8 @@ async fn until(cluster: &Cluster, what: &str, next: impl Fn(&StatusDocument) -> 
     }
 }
 
-fn standing(leader: &StatusDocument, server: &str) -> Option<Standing> {
+/// Returns the standing of a server in the leader's configuration, if it is a member.
+pub(super) fn standing(leader: &StatusDocument, server: &str) -> Option<Standing> {
     let member = leader.members.members.iter().find(|member| member.server == server)?;
     Some(member.standing)
 }

@@ -54,6 +54,8 @@ pub enum ServerFailure {
     NoStart,
     /// It had to be killed, or stopped with an error.
     NoStop,
+    /// It ended or did not start at an earlier time, and the simulator knows that no injected fault was the cause.
+    Unexplained,
 }
 
 impl Change {

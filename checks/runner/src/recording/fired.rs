@@ -107,14 +107,12 @@ impl FaultCounts {
         self.declared.iter().map(count).collect()
     }
 
-    /// Returns all counts above 0, by server.
-    pub fn counts(&self) -> BTreeMap<String, Vec<FaultCount>> {
-        let of = |tally: &Tally| {
-            let mut counts = tally.before.clone();
-            tally.last.iter().for_each(|(fault, fired)| *counts.entry(fault.clone()).or_default() += fired);
-            let counts = counts.into_iter().filter(|(_, fired)| *fired > 0);
-            counts.map(|(fault, fired)| FaultCount { fault, fired }).collect()
-        };
-        self.servers.iter().map(|(server, tally)| (server.to_string(), of(tally))).collect()
+    /// Returns the counts of all servers together.
+    pub fn totals(&self) -> Counts {
+        let mut totals = Counts::new();
+        for (fault, fired) in self.servers.values().flat_map(|tally| tally.before.iter().chain(&tally.last)) {
+            *totals.entry(fault.clone()).or_default() += fired;
+        }
+        totals
     }
 }

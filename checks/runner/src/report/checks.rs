@@ -10,7 +10,7 @@ use raftlab_units::micros;
 use raftlab_viewer::Verdict;
 
 use super::{Analysis, Check, CheckResult, Replay, excuses};
-use crate::record::{Record, Samples, ServerFailure};
+use crate::record::{Change, Record, Samples, ServerFailure};
 use crate::recording::REQUEST_TIMEOUT;
 
 /// Returns the results of all checks but that of the scenario.
@@ -84,16 +84,22 @@ fn leaders(record: &Record) -> CheckResult {
 fn terms(record: &Record) -> CheckResult {
     let check = Check::Property("terms never decrease");
     let (events, samples) = (&record.monitoring.events, &record.monitoring.samples);
-    let replaced: Vec<_> = record.changes.iter().filter(|change| change.replaces_disk()).collect();
+    // A server reports a term before it is durable, so a crash may take it back. The replay of journals knows which was.
+    let is_replayed = record.setup.system.is_none() && record.setup.is_recorded;
+    let may_lose_term =
+        |change: &&Change| change.replaces_disk() || (is_replayed && change.crashed.is_some());
+    let losses: Vec<_> = record.changes.iter().filter(may_lose_term).collect();
     let on_disk = |(server, at_us, term)| {
-        let disk = replaced.iter().filter(|change| change.is_at(server) && change.at_us <= at_us).count();
-        ((server, disk), at_us, term)
+        let mut before = losses.iter().filter(|change| change.at_us <= at_us && change.is_at(server));
+        let count = before.clone().count();
+        // A reading at the very moment of a loss may be from either side of it.
+        before.all(|change| change.at_us < at_us).then_some(((server, count), at_us, term))
     };
     let reported = events.iter().map(|line| (line.event.server.as_str(), line.at_us, line.event.term));
     let sampled =
         samples.iter().filter_map(|sample| Some((sample.server.as_str(), sample.at_us, sample.term?)));
     // Events and samples arrive on different connections, and may overtake each other. So each list is checked by itself.
-    match decrease(reported.map(on_disk)).or_else(|| decrease(sampled.map(on_disk))) {
+    match decrease(reported.filter_map(on_disk)).or_else(|| decrease(sampled.filter_map(on_disk))) {
         Some(((server, _), at_us, before, after)) => {
             let message =
                 format!("{server} went from term {before} to term {after} at {}", time(record, at_us));

@@ -56,6 +56,7 @@ fn is_explained(record: &Record, analysis: &Analysis, index: usize, how: ServerF
                 || (is_foreign && window.kind != FaultKind::Clock)
         }),
         ServerFailure::Ended => has_bad_disk(),
+        ServerFailure::Unexplained => false,
     }
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use raftlab_core::{NodeId, Time};
+use raftlab_judge::journals::Recorder;
 use raftlab_node::event::EventKind;
 use raftlab_node::metrics;
 use raftlab_node::operation::Outcome;
@@ -11,6 +12,7 @@ use raftlab_observe::EventLine;
 use raftlab_sim::{ClientId, ClientResponse, FinishedRequest, World};
 
 use super::clients::Crew;
+use super::spec::Settings;
 use super::workers::{outcome, reason};
 use crate::backend::Request;
 use crate::record::{Fact, Samples, ServerFailure};
@@ -32,12 +34,23 @@ pub struct Inner {
     pub stops: u64,
     /// Maximum number of stops and events together.
     pub steps_max: u64,
+    /// Inputs of all cores.
+    pub recorder: Recorder,
+    /// Settings at the start.
+    pub settings: Settings,
 }
 
 impl Inner {
     /// Returns whether the simulation has reached its limit.
     pub fn is_exhausted(&self) -> bool {
-        self.stops + self.world.events() >= self.steps_max
+        self.stops + self.world.events() >= self.steps_max || self.recorder.size() > self.settings.inputs_max
+    }
+
+    /// Ends the current load at once, if there is one.
+    pub fn end_load(&mut self, run: &Recording) {
+        if let Some(crew) = self.crew.take() {
+            crew.end(self.world.now().0, run);
+        }
     }
 
     /// Lets time pass until `until`, or until the awaited client has a response, which is returned.

@@ -1,5 +1,6 @@
 //! The clients of a load in a simulated world.
 
+use raftlab_core::NodeId;
 use raftlab_scenario::Load;
 use raftlab_sim::{FinishedRequest, World};
 use raftlab_units::micros;
@@ -26,11 +27,11 @@ pub struct Crew {
 }
 
 impl Crew {
-    /// Starts the clients.
-    pub fn begin(world: &mut World, run: &Recording, load: &Load) -> Crew {
+    /// Starts the clients. If `only` is not empty, each uses one of these servers and no other.
+    pub fn begin(world: &mut World, run: &Recording, load: &Load, only: &[NodeId]) -> Crew {
         let now = world.now().0;
         let mut workers = Workers::default();
-        workers.add(world, &run.plan(load), &[]);
+        workers.add(world, &run.plan(load), only);
         Crew {
             workers,
             tally: Tally::default(),

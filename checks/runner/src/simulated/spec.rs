@@ -1,12 +1,13 @@
 //! Settings of simulated servers from the flags of the program `node`.
 
+use std::num::NonZero;
+
 use raftlab_checker::gallery;
-use raftlab_core::Rule;
+use raftlab_core::{Features, Rule, Span};
 use raftlab_model::Weakening;
-use raftlab_node::protocol::{FLAGS, MAX_ENTRIES, Protocol};
-use raftlab_sim::Spec;
-use raftlab_units::Failure;
-use raftlab_units::suggest::unknown;
+use raftlab_node::protocol::{FLAGS, MAX_ENTRIES, Protocol, parse};
+use raftlab_sim::{Durations, Latency, Spec};
+use raftlab_units::{Failure, duration, micros};
 
 use crate::simulated::host_bugs::simulated;
 
@@ -30,14 +31,8 @@ pub const WITHOUT: &str = "--without";
 pub fn without(flags: &[String]) -> Result<(Option<Weakening>, Vec<String>), Failure> {
     let Some(at) = flags.iter().position(|flag| flag == WITHOUT) else { return Ok((None, flags.to_vec())) };
     let name = flags.get(at + 1).map_or("", String::as_str);
-    let rule = match (Rule::named(name), gallery::named(name)) {
-        (Some(rule), _) => Weakening::Rule(rule),
-        (None, Some(counterexample)) => simulated(counterexample)?,
-        (None, None) => {
-            let known: Vec<_> = gallery::all().map(|own| own.name).collect();
-            return Err(Failure::usage(unknown("rule", name, known)));
-        }
-    };
+    let rule = Rule::named(name)
+        .map_or_else(|| simulated(gallery::find(name)?), |rule| Ok(Weakening::Rule(rule)))?;
     Ok((Some(rule), [&flags[..at], &flags[at + 2..]].concat()))
 }
 
@@ -50,37 +45,68 @@ pub fn weakening(flags: &[String]) -> Option<Weakening> {
 pub fn election_timeout_us(flags: &[String]) -> u64 {
     let words: Vec<&str> = flags.iter().flat_map(|flag| flag.split('=')).collect();
     let given = words.windows(2).rfind(|pair| pair[0] == "--election-timeout");
-    given
-        .and_then(|pair| raftlab_units::duration(pair[1]).ok())
-        .map_or(ELECTION_TIMEOUT_US, raftlab_units::micros)
+    given.and_then(|pair| duration(pair[1]).ok()).map_or(ELECTION_TIMEOUT_US, micros)
 }
 
-/// Returns the settings of simulated servers. They have only those flags of `node` that set how the protocol works.
+/// Settings of a simulation.
+#[derive(Clone, Copy, Debug)]
+pub struct Settings {
+    /// Settings of the servers.
+    pub spec: Spec,
+    /// Latencies of links and disks: `--link-latency 100us..400us`, `--sync-latency 200us..700us`.
+    pub durations: Durations,
+    /// Whether each client of a load uses only one server, so that every server receives requests all the time:
+    /// `--pin-clients true`.
+    pub pins_clients: bool,
+    /// Number of the cores' inputs, plus the log entries in them, after which the run is stopped: `--max-inputs N`.
+    pub inputs_max: u64,
+}
+
+/// Returns the settings of a simulation. Its servers have the flags of the protocol, and some that real servers lack:
+/// `--disregard-votes BOOL` (dissertation 4.2.3), `--message-entries N`, `--chunk-bytes N` and `--segment-bytes N`.
 ///
 /// # Errors
 ///
 /// If a flag is invalid, or only real servers have it.
-pub fn spec(flags: &[String]) -> Result<Spec, Failure> {
-    let (mut protocol, mut words) = (Protocol::default(), flags.iter().map(String::as_str));
+pub fn settings(flags: &[String]) -> Result<Settings, Failure> {
+    const NUMBER: &str = "a whole number above 0";
+    const BOOL: &str = "true or false";
+    let (mut protocol, mut durations) = (Protocol::default(), Durations::default());
+    let (mut max_entries, mut max_chunk, mut segment_bytes) = (MAX_ENTRIES, CHUNK_BYTES, SEGMENT_BYTES);
+    let (mut disregard_votes, mut pins_clients, mut inputs_max) = (false, false, u64::MAX);
+    let mut words = flags.iter().map(String::as_str);
     while let Some(word) = words.next() {
         let (flag, value) = word.split_once('=').unwrap_or_else(|| (word, words.next().unwrap_or_default()));
-        let Some((name, ..)) = FLAGS.iter().find(|(name, ..)| flag.strip_prefix("--") == Some(name)) else {
-            return Err(Failure::usage(format!(
-                "unexpected argument '{flag}': simulated servers do not have it. `raftlab server --help` lists the \
-                 flags for `--on udp`"
-            )));
+        let set = match flag.strip_prefix("--").unwrap_or_default() {
+            "disregard-votes" => parse(value, BOOL).map(|value| disregard_votes = value),
+            "message-entries" => parse(value, NUMBER).map(|value| max_entries = NonZero::get(value)),
+            "chunk-bytes" => parse(value, NUMBER).map(|value| max_chunk = NonZero::get(value)),
+            "segment-bytes" => parse(value, NUMBER).map(|value| segment_bytes = NonZero::get(value)),
+            "link-latency" => latency(value, durations.link).map(|value| durations.link = value),
+            "sync-latency" => latency(value, durations.sync).map(|value| durations.sync = value),
+            "pin-clients" => parse(value, BOOL).map(|value| pins_clients = value),
+            "max-inputs" => parse(value, NUMBER).map(|value| inputs_max = NonZero::get(value)),
+            name if FLAGS.iter().any(|(known, ..)| *known == name) => protocol.set(name, value),
+            _ => {
+                return Err(Failure::usage(format!(
+                    "unexpected argument '{flag}': simulated servers do not have it. `raftlab server --help` lists the \
+                     flags for `--on udp`"
+                )));
+            }
         };
-        let invalid = |error| Failure::usage(format!("invalid value '{value}' for '{flag}': {error}"));
-        protocol.set(name, value).map_err(invalid)?;
+        set.map_err(|error| Failure::usage(format!("invalid value '{value}' for '{flag}': {error}")))?;
     }
-    let settings = protocol.settings(0).map_err(|error| Failure::usage(error.to_string()))?;
-    Ok(Spec {
-        features: protocol.features(),
-        timing: settings.timing,
-        disk_io: settings.disk_io,
-        snapshot_entries: settings.snapshot_entries,
-        max_entries: MAX_ENTRIES,
-        max_chunk: CHUNK_BYTES,
-        segment_bytes: SEGMENT_BYTES,
-    })
+    let node = protocol.settings(0).map_err(|error| Failure::usage(error.to_string()))?;
+    let (timing, disk_io, snapshot_entries) = (node.timing, node.disk_io, node.snapshot_entries);
+    let features = Features { disregard_votes, ..protocol.features() };
+    let spec = Spec { features, timing, disk_io, snapshot_entries, max_entries, max_chunk, segment_bytes };
+    Ok(Settings { spec, durations, pins_clients, inputs_max })
+}
+
+/// Parses the range of a latency. Outliers remain as rare as they `were`.
+fn latency(text: &str, were: Latency) -> Result<Latency, String> {
+    let (min, max) = text.split_once("..").unwrap_or((text, text));
+    let [min, max] = [duration(min)?, duration(max)?].map(|time| Span(micros(time)));
+    let is_valid = Span(0) < min && min <= max && max <= Span(10_000_000);
+    is_valid.then_some(Latency { min, max, ..were }).ok_or("it must be a range within 1us..10s".into())
 }

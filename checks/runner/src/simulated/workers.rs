@@ -39,11 +39,6 @@ impl Workers {
         self.0.iter().filter_map(|connected| connected.worker.due_at_us()).min().unwrap_or(u64::MAX)
     }
 
-    /// Returns the ids of these clients in the world.
-    pub fn clients(&self) -> impl Iterator<Item = ClientId> {
-        self.0.iter().map(|connected| connected.client)
-    }
-
     /// Returns whether no client waits for a response.
     pub fn are_idle(&self) -> bool {
         self.0.iter().all(|connected| connected.worker.due_at_us().is_some())

@@ -1,109 +1,62 @@
-//! The random generator of faults, for `raftlab random`.
-//!
-//! A seed always gives the same faults at the same times. Results are published by seed, so the order of the calls to
-//! the random number generator must not change.
+//! Random faults at increasing times, in episodes of one fault or a few that belong together.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use raftlab_core::NodeId;
 use raftlab_node::chaos::{DiskFault, LinkFault};
 use raftlab_node::wal::Damage;
 use raftlab_units::format::float;
-use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore, SeedableRng};
 
-use super::{DataFault, Fault, Proposal, Target};
+use super::random::Random;
+use crate::words::NAME_MAX;
+use crate::{DataFault, Fault, Proposal, Target};
 
 /// Maximum drift of one clock in parts per million, if servers read by lease. Leases tolerate 10 % between the fastest
 /// and the slowest clock.
 const DRIFT_PPM: u64 = 49_000;
 
-/// Random numbers from a seed.
-#[derive(Debug)]
-pub struct Random(ChaCha8Rng);
-
 /// Random faults at increasing times.
 #[derive(Debug)]
 pub struct Faults {
-    /// Source of randomness.
-    pub random: Random,
+    random: Random,
     initial_voters: u64,
     /// Highest number of a server so far: 4 after n4 has joined.
     joined: u64,
     /// Whether servers read by lease. Then clocks drift only as far as leases tolerate, and some faults target leases.
     reads_by_lease: bool,
-    /// True if a log may still be damaged. That happens once at most, because a server with a damaged log never
-    /// returns.
-    can_rot: bool,
+    /// Initial servers that no fault has tried to remove, and whose logs are intact.
+    intact: BTreeSet<NodeId>,
+    /// Whether a log was damaged. That happens once at most, because a server with a damaged log never returns.
+    has_rotted: bool,
     at: Duration,
     timeline: Vec<(Duration, Fault)>,
-}
-
-impl Random {
-    /// Creates the generator of a seed.
-    pub fn new(seed: u64) -> Random {
-        Random(ChaCha8Rng::seed_from_u64(seed))
-    }
-
-    /// Returns a number below `limit`.
-    pub fn below(&mut self, limit: u64) -> u64 {
-        self.0.next_u64() % limit.max(1)
-    }
-
-    /// Returns a number from `min` to `max`, both included.
-    pub fn between(&mut self, min: u64, max: u64) -> u64 {
-        min + self.below(max - min + 1)
-    }
-
-    /// Returns true in one of `count` cases.
-    pub fn one_in(&mut self, count: u64) -> bool {
-        self.below(count) == 0
-    }
-
-    /// Returns one of the values.
-    pub fn choose<T: Copy>(&mut self, values: &[T]) -> T {
-        values[usize::try_from(self.below(values.len() as u64)).unwrap_or(0)]
-    }
-
-    fn share(&mut self, max_percent: u64) -> f64 {
-        float(self.between(1, max_percent)) / 100.0
-    }
 }
 
 impl Faults {
     /// Creates a generator for a cluster with the servers from n1 to n`initial_voters`.
     pub fn new(random: Random, initial_voters: u64, reads_by_lease: bool) -> Faults {
-        let (at, faults) = (Duration::ZERO, Vec::new());
-        Faults {
-            random,
-            initial_voters,
-            joined: initial_voters,
-            reads_by_lease,
-            can_rot: true,
-            at,
-            timeline: faults,
+        let (joined, intact) = (initial_voters, (1..=initial_voters).map(NodeId).collect());
+        let (at, timeline) = (Duration::ZERO, Vec::new());
+        Faults { random, initial_voters, joined, reads_by_lease, intact, has_rotted: false, at, timeline }
+    }
+
+    /// Returns the faults of episodes that start within `duration`, each with its time. If `repairs_each`, no fault
+    /// outlasts its episode.
+    pub fn draw(mut self, duration: Duration, pause_ms: u64, repairs_each: bool) -> Vec<(Duration, Fault)> {
+        while self.at < duration {
+            self.episode(pause_ms);
+            if repairs_each {
+                self.wait(1000, 4000);
+                self.repair();
+            }
         }
-    }
-
-    /// Disables the fault that damages a log.
-    #[must_use]
-    pub fn without_rot(self) -> Faults {
-        Faults { can_rot: false, ..self }
-    }
-
-    /// Returns the time at which the next fault would be injected.
-    pub fn at(&self) -> Duration {
-        self.at
-    }
-
-    /// Removes and returns the faults so far, each with its time.
-    pub fn take(&mut self) -> Vec<(Duration, Fault)> {
-        std::mem::take(&mut self.timeline)
+        self.timeline
     }
 
     /// Adds one random fault, or a few that belong together, after a pause of at most `pause_ms`. In about half of the
     /// cases, they are still in force when the next episode starts.
-    pub fn episode(&mut self, pause_ms: u64) {
+    fn episode(&mut self, pause_ms: u64) {
         self.wait(pause_ms / 4, pause_ms);
         if self.reads_by_lease && self.random.one_in(2) {
             return self.attack_lease();
@@ -155,7 +108,7 @@ impl Faults {
     }
 
     /// Adds a random pause before the next fault.
-    pub fn wait(&mut self, min_ms: u64, max_ms: u64) {
+    fn wait(&mut self, min_ms: u64, max_ms: u64) {
         self.at += Duration::from_millis(self.random.between(min_ms, max_ms));
     }
 
@@ -252,20 +205,28 @@ impl Faults {
             self.wait(0, 300);
             self.add(Fault::CutPower(None));
         }
-        if self.can_rot && self.random.one_in(8) {
-            self.can_rot = false;
-            let server = Target::Server(self.server());
+        let server = self.server();
+        if !self.has_rotted && self.random.one_in(8) && self.give_up(server, true) {
+            let server = Target::Server(server);
             self.add(Fault::Kill(server));
-            // The time is random, too, and using it keeps the later faults of published seeds as they are.
-            let damage = match self.at.as_millis() % 3 {
-                0 => Damage::Bit,
-                1 => Damage::Zeros,
-                _ => Damage::LastSegment,
-            };
+            let damage = self.random.choose(&[Damage::Bit, Damage::Zeros, Damage::LastSegment]);
             self.add(Fault::Data(server, DataFault::Rot(damage)));
         }
         self.wait(50, 1500);
         self.add(Fault::Start(None));
+    }
+
+    /// Gives up a server by a removal, or by damage to its log, unless the cluster might lose its majority for good.
+    /// Returns whether it did.
+    fn give_up(&mut self, server: NodeId, rots: bool) -> bool {
+        let left = self.intact.iter().filter(|other| **other != server).count();
+        // A server with a damaged log remains a voter. Two others outvote it.
+        let is_safe = left >= if rots || self.has_rotted { 2 } else { 1 };
+        if is_safe {
+            self.intact.remove(&server);
+            self.has_rotted |= rots;
+        }
+        is_safe
     }
 
     /// Isolates a leader with its uncommitted entries. When it is back, the next leader fails.
@@ -294,7 +255,8 @@ impl Faults {
         // Some links are so slow that a message arrives in a later term.
         let max_jitter = if self.random.one_in(3) { 2000 } else { 100 };
         let (delay_ms, jitter_ms) = (float(self.random.below(30)), float(self.random.below(max_jitter)));
-        let (drop, duplicate) = (self.random.share(60), self.random.share(40));
+        let (drop, duplicate) =
+            (float(self.random.between(1, 60)) / 100.0, float(self.random.between(1, 40)) / 100.0);
         self.link(from, to, LinkFault { cut: false, drop, duplicate, delay_ms, jitter_ms });
     }
 
@@ -324,22 +286,18 @@ impl Faults {
     }
 
     fn change_membership(&mut self) {
+        let server = self.server();
         match self.random.below(4) {
-            0 => {
-                let to = self.server();
-                self.add(Fault::Propose(Proposal::MoveLeader(to)));
-            }
-            1 => {
-                let server = self.server();
-                self.add(Fault::Propose(Proposal::Remove(server)));
-            }
-            _ => {
+            1 if self.give_up(server, false) => self.add(Fault::Propose(Proposal::Remove(server))),
+            // The ending needs one more name.
+            2 | 3 if self.joined + 1 < NAME_MAX => {
                 self.joined += 1;
                 let server = NodeId(self.joined);
                 self.add(Fault::Propose(Proposal::Add(server)));
                 self.wait(50, 1000);
                 self.add(Fault::Propose(Proposal::Promote(server)));
             }
+            _ => self.add(Fault::Propose(Proposal::MoveLeader(server))),
         }
     }
 }

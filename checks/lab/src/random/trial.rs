@@ -1,0 +1,123 @@
+//! Plays the scenario of one plan in the simulator, and shrinks a plan that fails.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use raftlab_judge::journals::{self, Options};
+use raftlab_runner::record::{Samples, ServerFailure};
+use raftlab_runner::report::{Check, CheckResult, Replay, replay};
+use raftlab_runner::{Journals, Record, Report, Run, Setup, Verdict, simulate};
+use raftlab_scenario::plan::{LIVENESS, Plan};
+
+/// Maximum number of runs in which smaller plans are tried.
+const TRIES: usize = 300;
+
+/// The first problem of a run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Problem {
+    /// Name of the violated property, or of the check that failed.
+    pub property: String,
+    /// Description of the problem.
+    pub message: String,
+    /// `VIOLATED`, unless the run could not be judged.
+    pub verdict: Verdict,
+}
+
+/// A plan that was played and judged.
+#[derive(Debug, Default)]
+pub struct Trial {
+    /// The first problem, if there was one.
+    pub problem: Option<Problem>,
+    /// Virtual time that passed, in microseconds.
+    pub passed_us: u64,
+    /// Number of the clients' operations.
+    pub operations: u64,
+    /// How often each kind of fault took effect.
+    pub faults: BTreeMap<String, u64>,
+    /// Properties whose lines were played.
+    pub properties: BTreeSet<&'static str>,
+}
+
+impl Trial {
+    /// Plays a plan, and judges the run. If `is_repeated`, a second run must have the same record.
+    pub fn of(plan: &Plan, is_repeated: bool) -> Trial {
+        let setup = Setup { samples: Samples::None, ..Setup::new(plan.scenario()) };
+        let Run { record, journals, fired: mut faults, .. } = match simulate(setup.clone()) {
+            Ok(run) => run,
+            Err(failure) => {
+                return Trial { problem: Some(violation(LIVENESS, failure.message)), ..Trial::default() };
+            }
+        };
+        let ends = record.changes.iter().filter(|change| change.failure() == Some(ServerFailure::Ended));
+        faults.insert("exit".into(), ends.count() as u64);
+        let is_same = !is_repeated || simulate(setup).is_ok_and(|again| again.record == record);
+        let differs = (!is_same).then(|| violation("same seed, same run", "two runs of one scenario differ"));
+        let mut played = plan.properties();
+        played.truncate(record.steps.len() + usize::from(record.stopped.is_some()));
+        let (passed_us, operations) = (record.end_us, record.history.len() as u64);
+        let problem = problem(record, &journals, played.last().unwrap_or(&LIVENESS)).or(differs);
+        Trial { problem, passed_us, operations, faults, properties: played.into_iter().collect() }
+    }
+}
+
+fn violation(property: &str, message: impl Into<String>) -> Problem {
+    Problem { property: property.into(), message: message.into(), verdict: Verdict::Violated }
+}
+
+/// Returns the first check of the verdict that fails. `expected` is the property that the last step played belongs to.
+/// A vacuous check is no problem: in a single run, a random fault may come too late to have an effect.
+fn problem(record: Record, journals: &Journals, expected: &str) -> Option<Problem> {
+    let Journals::Inputs(inputs) = journals else { return None };
+    let replayed = journals::judge(inputs, &Options { is_verdict_only: true, ..replay::options(&record) });
+    // The first violation is the cause of the others.
+    if let Some(finding) = replayed.findings.first() {
+        let problem = violation(finding.property.unwrap_or("replay"), finding.to_string());
+        return Some(Problem { verdict: replayed.verdict, ..problem });
+    }
+    let history = replay::history(&record, None);
+    let report = Report::of(record, Some(Replay::of(replayed)), Some(history));
+    let mut checks = report.verdict.checks.into_iter();
+    let CheckResult { check, verdict, message } =
+        checks.find(|result| !result.is_good() && result.verdict != Verdict::Vacuous)?;
+    Some(match check {
+        Check::Scenario => violation(expected, message),
+        Check::Panics => violation("no panic", message),
+        Check::Processes => violation("a server fails only because of a fault", message),
+        check => Problem { property: check.to_string(), message, verdict },
+    })
+}
+
+/// Returns a smaller plan that violates the same property, and its problem: it is shorter, and has fewer faults.
+pub fn shrink(mut plan: Plan, mut problem: Problem) -> (Plan, Problem) {
+    let mut tries = 0;
+    // Replaces the plan by a smaller one if that violates the same property. Returns whether it did.
+    let mut accept = |plan: &mut Plan, smaller: Plan| {
+        tries += 1;
+        let found = (tries <= TRIES).then(|| Trial::of(&smaller, false).problem).flatten();
+        let same = found.filter(|found| found.property == problem.property);
+        same.map(|same| (*plan, problem) = (smaller, same)).is_some()
+    };
+    for _ in 0..2 {
+        for smaller in [|plan| Plan { check: None, ..plan }, |plan| Plan { loss: None, ..plan }] {
+            let smaller = smaller(plan.clone());
+            accept(&mut plan, smaller);
+        }
+        for share in [0.5, 0.75, 0.9] {
+            while let Some(shorter) = shorten(&plan, share)
+                && accept(&mut plan, shorter)
+            {}
+        }
+        raftlab_checker::shrink::shrink(plan.faults.clone(), |faults| {
+            let fewer = Plan { faults: faults.to_vec(), ..plan.clone() };
+            accept(&mut plan, fewer)
+        });
+    }
+    (plan, problem)
+}
+
+/// Returns the plan with a share of its duration, unless that is too short for anything to happen.
+fn shorten(plan: &Plan, share: f64) -> Option<Plan> {
+    let duration = Duration::from_millis(plan.duration.mul_f64(share).as_millis().try_into().ok()?);
+    let faults = plan.faults.iter().filter(|(at, _)| *at < duration).cloned().collect();
+    (duration.as_millis() >= 100).then(|| Plan { duration, faults, ..plan.clone() })
+}

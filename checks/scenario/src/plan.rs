@@ -1,0 +1,214 @@
+//! Random scenarios: settings, clients and faults from a seed, then a repair, and what the cluster must withstand after it.
+//!
+//! A [`Plan`] is the part of a scenario that is drawn. It can be shrunk: [`Plan::text`] adapts the ending to the faults
+//! that are left. Results are published by seed, so the order of calls to the random number generator must not change.
+
+mod ending;
+mod faults;
+mod random;
+
+use std::time::Duration;
+
+use raftlab_core::NodeId;
+use raftlab_node::wal::Damage;
+
+pub use self::ending::{Check, LIVENESS};
+use self::faults::Faults;
+use self::random::Random;
+use crate::{Command, DataFault, Fault, Load, Proposal, Scenario, Target, Time};
+
+/// Ways in which a server loses data that it has acknowledged.
+pub const LOSSES: [DataFault; 4] =
+    [DataFault::Wipe, DataFault::Restore, DataFault::Rot(Damage::Zeros), DataFault::Rot(Damage::LastSegment)];
+
+/// Maximum number of the cores' inputs plus the log entries in them. A run only exceeds it if servers exchange messages
+/// without end.
+const INPUTS_MAX: u64 = 5_000_000;
+
+/// Lines that wait until a cluster works again.
+const RECOVERS: &str = "expect a request succeeds within 20s\nexpect members caught up within 20s\n";
+
+/// The random choices of a scenario.
+#[derive(Clone, Debug)]
+pub struct Plan {
+    /// Seed of the plan and of its run.
+    pub seed: u64,
+    /// Flags of the servers.
+    pub flags: String,
+    /// Length of the phase in which faults are injected.
+    pub duration: Duration,
+    /// Faults, each with the time from the election of the first leader to its injection.
+    pub faults: Vec<(Duration, Fault)>,
+    /// Fault that the cluster must withstand after its recovery, if its settings guarantee that for any.
+    pub check: Option<Check>,
+    /// Loss of one server's data that the cluster must withstand at the very end, if any.
+    pub loss: Option<DataFault>,
+    /// Initial number of servers.
+    pub servers: u64,
+    /// Election timeout in the flags.
+    pub election: Duration,
+    /// Clients.
+    pub load: Load,
+    /// Whether the plan is for the simulator, or for real processes.
+    pub is_simulated: bool,
+}
+
+/// A part of a scenario: the name of the property that its expectations check, and its lines.
+type Part = (&'static str, String);
+
+impl Plan {
+    /// Draws a plan for the simulator, with random settings and latencies.
+    pub fn simulated(seed: u64, duration: Duration) -> Plan {
+        let mut random = Random::new(seed);
+        let servers: u32 = if random.one_in(3) { 5 } else { 3 };
+        let (pre_vote, check_quorum, disregards) = (!random.one_in(3), !random.one_in(4), random.one_in(3));
+        let reads = random.choose(&["log", "lease", "index", "index"]);
+        let (mut election_ms, mut heartbeats) = (random.between(300, 1200), random.between(4, 12));
+        let (mut link, mut sync) =
+            ((random.between(50, 500), random.between(500, 8000)), random.between(500, 6000));
+        // In some runs the rate is so low that whole elections pass without a write.
+        let mut load = Load { keys: 12, rate: Some(random.choose(&[5, 100, 100, 100])), ..Load::default() };
+        // A wrong lease seems valid only for a moment. In this time another leader must be elected and write, and the old
+        // one must receive a read. So elections are slow, everything else is fast, and each server has its own clients.
+        let stresses_leases = reads == "lease" && random.one_in(2);
+        if stresses_leases {
+            (election_ms, heartbeats, link, sync) = (random.between(1000, 2000), 10, (50, 500), 500);
+            load = Load { clients: 4 * servers, keys: 2, reads: (3, 1), rate: Some(100 * servers), ..load };
+        }
+        let flags = [
+            format!("--election-timeout {election_ms}ms --heartbeat-interval {}ms", election_ms / heartbeats),
+            format!("--pre-vote {pre_vote} --check-quorum {check_quorum} --disregard-votes {disregards}"),
+            format!("--read-mode {reads} --snapshot-count {}", random.choose(&[0, 20, 100, 500])),
+            format!("--disk-io {}", if random.one_in(4) { "inline" } else { "parallel" }),
+            format!("--message-entries {}", random.choose(&[1, 4, 1024])),
+            format!("--chunk-bytes {}", random.choose(&[64, 16 << 10])),
+            format!("--segment-bytes {}", random.choose(&[4 << 10, 64 << 10])),
+            format!("--link-latency {}us..{}us --sync-latency 100us..{sync}us", link.0, link.1),
+            format!("--pin-clients {stresses_leases} --max-inputs {INPUTS_MAX}"),
+        ];
+        let checks = Check::guaranteed(servers, pre_vote, check_quorum, disregards || reads == "lease");
+        let check = (!checks.is_empty()).then(|| random.choose(&checks));
+        let loss = random.one_in(3).then(|| random.choose(&LOSSES));
+        // Vary the pause between faults, so that some runs have few faults and others many.
+        let (pause_ms, servers) = (random.between(100, 3000), servers.into());
+        let mut faults = Faults::new(random, servers, reads == "lease").draw(duration, pause_ms, false);
+        faults.retain(|(at, _)| *at < duration);
+        let (flags, election) = (flags.join(" "), Duration::from_millis(election_ms));
+        Plan { seed, flags, duration, faults, check, loss, servers, election, load, is_simulated: true }
+    }
+
+    /// Draws a plan for real processes with their usual settings: a soak test. It may run for hours, so the cluster is
+    /// repaired after each episode of faults, and must recover each time.
+    pub fn real(seed: u64, duration: Duration, servers: u64) -> Plan {
+        let faults = Faults::new(Random::new(seed), servers, false).draw(duration, 1500, true);
+        let load = Load { keys: 64, rate: Some(200), ..Load::default() };
+        let (flags, election) = (String::new(), Duration::from_secs(1));
+        Plan {
+            seed,
+            flags,
+            duration,
+            faults,
+            check: None,
+            loss: None,
+            servers,
+            election,
+            load,
+            is_simulated: false,
+        }
+    }
+
+    /// Returns the scenario as the text of a file.
+    pub fn text(&self) -> String {
+        self.parts().into_iter().map(|(_, lines)| lines).collect()
+    }
+
+    /// Returns the scenario. It is parsed from the [text](Plan::text), so that a file repeats the run exactly.
+    ///
+    /// # Panics
+    ///
+    /// If [`flags`](Plan::flags) was given a flag that a scenario may not set.
+    pub fn scenario(&self) -> Scenario {
+        Scenario::parse("random", &self.text()).unwrap_or_else(|error| panic!("{error}"))
+    }
+
+    /// Returns, for each step of the scenario, the name of the property that is violated if it fails.
+    pub fn properties(&self) -> Vec<&'static str> {
+        let parts = self.parts();
+        let lines =
+            parts.iter().flat_map(|(property, lines)| lines.lines().map(move |line| (*property, line)));
+        lines
+            .filter(|(_, line)| !line.is_empty() && !line.starts_with('#'))
+            .map(|(property, _)| property)
+            .collect()
+    }
+
+    fn parts(&self) -> Vec<Part> {
+        let Plan { seed, flags, servers, .. } = self;
+        let (duration, load) = (Time(self.duration), Command::Load(self.load.clone()));
+        let mut text = format!(
+            "# Random faults for {duration}, from seed {seed}.\n\nup {servers} {flags}\nseed {seed}\n{load}\n"
+        );
+        let mut known: Vec<_> = (1..=*servers).map(NodeId).collect();
+        let (mut now, mut previous) = (Duration::ZERO, None);
+        for (at, fault) in &self.faults {
+            text += &wait(at.saturating_sub(std::mem::replace(&mut now, *at)));
+            text += &if self.is_simulated {
+                attempt(fault.clone(), &mut known)
+            } else {
+                self.for_processes(fault)
+            };
+            if !self.is_simulated
+                && (previous.replace(fault), fault) == (Some(&Fault::Heal), &Fault::Start(None))
+            {
+                text += RECOVERS;
+            }
+        }
+        text += &wait(self.duration.saturating_sub(now));
+        if !self.is_simulated {
+            return vec![(LIVENESS, text + "stop-load\nexpect all caught up within 20s\n")];
+        }
+        [vec![(LIVENESS, text)], self.ending(&known)].concat()
+    }
+
+    /// Returns the lines of a fault on real processes. If it needs the simulator or might have no effect, they have a
+    /// similar one instead. Servers that join are removed again, and the initial ones stay, so the cluster does not grow
+    /// or shrink over time.
+    fn for_processes(&self, fault: &Fault) -> String {
+        match *fault {
+            Fault::CutPower(Some(server)) | Fault::FailWrite(server) => format!("try kill {server}\n"),
+            Fault::CutPower(None) => {
+                (1..=self.servers).map(|server| format!("try kill n{server}\n")).collect::<Vec<_>>().concat()
+            }
+            Fault::Propose(Proposal::Add(server)) => format!("add {server}\n{RECOVERS}remove {server}\n"),
+            Fault::Propose(Proposal::Promote(_) | Proposal::Remove(_)) | Fault::Data(..) => String::new(),
+            // Use a link of the leader: followers send each other nothing, so a fault between them would never fire.
+            Fault::Link { fault, .. } => {
+                format!(
+                    "try {}\n",
+                    Fault::Link { from: Target::Leader, to: Target::Follower, fault, is_one_way: false }
+                )
+            }
+            _ => attempt(fault.clone(), &mut (1..=self.servers).map(NodeId).collect()),
+        }
+    }
+}
+
+fn wait(time: Duration) -> String {
+    if time.is_zero() { String::new() } else { format!("wait {}\n", Time(time)) }
+}
+
+/// Returns the line of a fault that is skipped if it is not possible at that time: the generator does not know which
+/// servers will be running. Servers that have not joined are left out. One that joins is added to `known`.
+fn attempt(mut fault: Fault, known: &mut Vec<NodeId>) -> String {
+    if let Fault::Propose(Proposal::Add(server)) = fault {
+        known.push(server);
+    }
+    let mut is_possible = fault.servers().iter().all(|server| known.contains(server));
+    if let Fault::Partition { from, to, .. } = &mut fault {
+        for side in [&mut *from, &mut *to] {
+            side.retain(|target| target.server().is_none_or(|server| known.contains(&server)));
+        }
+        is_possible = !from.is_empty() && !to.is_empty();
+    }
+    if is_possible { format!("try {fault}\n") } else { String::new() }
+}

@@ -1,0 +1,165 @@
+//! The ending of a random scenario: the repair, and faults that a healthy cluster must withstand.
+//!
+//! The generator cannot know which of its proposals took effect. So the scenario removes every server that may have been
+//! removed, or may have lost its log, as an operator would. Then the members are known, and lines can name them.
+
+use raftlab_core::NodeId;
+
+use super::{Part, Plan, RECOVERS};
+use crate::words::list;
+use crate::{DataFault, Fault, Proposal, Target, Time};
+
+/// Name of the property that a repaired cluster works again.
+pub const LIVENESS: &str = "liveness";
+
+/// A liveness check after the recovery: one fault that must not disturb the leader, or after which another server must
+/// become leader. The model checks the same properties.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Check {
+    /// A follower is cut off and rejoins. The leader must stay leader (dissertation 9.6).
+    RejoiningFollower,
+    /// The link between a follower and the leader is cut; all others work. The leader must stay leader (D 9.6).
+    CutLink,
+    /// A follower receives nothing, but can send. The leader must stay leader (D 4.2.3, 9.6).
+    DeafFollower,
+    /// The leader's disk stalls. Another server must become leader (D 6.2, 10.2.1).
+    StalledDisk,
+    /// One of five servers fails, and the leader reaches one other. Another server must become leader (D 6.2, 9.6).
+    OneLink,
+}
+
+impl Check {
+    /// Returns the checks that servers with these settings are guaranteed to pass.
+    pub(super) fn guaranteed(
+        servers: u32,
+        pre_vote: bool,
+        check_quorum: bool,
+        disregards: bool,
+    ) -> Vec<Check> {
+        let all = [
+            (Check::RejoiningFollower, pre_vote),
+            (Check::CutLink, pre_vote),
+            (Check::DeafFollower, pre_vote || disregards),
+            (Check::StalledDisk, check_quorum),
+            (Check::OneLink, check_quorum && pre_vote && servers == 5),
+        ];
+        all.into_iter().filter_map(|(check, is_guaranteed)| is_guaranteed.then_some(check)).collect()
+    }
+}
+
+impl Plan {
+    /// Returns the parts after the random faults. `known` are the initial servers, and those that may have joined.
+    pub(super) fn ending(&self, known: &[NodeId]) -> Vec<Part> {
+        let may_be_gone = |server: &NodeId| {
+            self.faults.iter().any(|(_, fault)| match *fault {
+                Fault::Propose(Proposal::Remove(gone)) | Fault::Data(Target::Server(gone), _) => {
+                    gone == *server
+                }
+                _ => false,
+            })
+        };
+        let (initial, joined): (Vec<_>, Vec<_>) = known.iter().partition(|server| server.0 <= self.servers);
+        let (gone, members): (Vec<_>, Vec<_>) = initial.into_iter().partition(may_be_gone);
+        let repair = format!("\n# The repair.\nheal\ntry start all\n{}{RECOVERS}", each("remove", &gone));
+        // Earlier requests may still change the leader or the membership.
+        let settle = format!("wait {}\nwait 1s\n{RECOVERS}{}", self.timeouts(4), write("recovered"));
+        let mut parts = vec![(LIVENESS, repair + &settle)];
+        if members.len() >= 3 {
+            parts.push((LIVENESS, each("remove", &joined)));
+            parts.extend(self.check.into_iter().flat_map(|check| self.withstand(check, &members)));
+            let unused = NodeId(known.iter().map(|server| server.0).max().unwrap_or(0) + 1);
+            parts.extend(self.loss.into_iter().flat_map(|loss| self.lose_data(loss, &members, unused)));
+        }
+        parts
+    }
+
+    /// Returns the lines of a check, for at least three `members`.
+    fn withstand(&self, check: Check, members: &[NodeId]) -> Vec<Part> {
+        let (leader, follower) = (members[0], members[1]);
+        let stays = |timeouts| format!("expect {leader} stays leader for {}\n", self.timeouts(timeouts));
+        let is_replaced = "expect 1 leader change within 20s\nexpect a request succeeds within 20s\n\
+                           put next yes to leader\nexpect next done within 20s\n";
+        let (property, lines) = match check {
+            Check::RejoiningFollower => (
+                "a rejoining server does not disrupt the leader",
+                format!("isolate {follower}\n{0}heal\n{0}", stays(5)),
+            ),
+            // Stop the writes: otherwise the follower's log falls behind, and it could not win an election anyway.
+            Check::CutLink => (
+                "one cut link cannot depose the leader",
+                format!("stop-load\nwait 1s\npartition {leader} | {follower}\n{}", stays(8)),
+            ),
+            Check::DeafFollower => (
+                "a server that receives nothing cannot depose the leader",
+                format!("partition {leader},{} | {follower} one-way\n{}", list(&members[2..]), stays(8)),
+            ),
+            // A leader without anything to write cannot notice the stall.
+            Check::StalledDisk => (
+                "a leader with a stalled disk is replaced",
+                format!("stall-disk {leader}\nput stalled yes\n{is_replaced}"),
+            ),
+            Check::OneLink if members.len() < 5 => return Vec::new(),
+            Check::OneLink => (
+                "a leader with one working link is replaced",
+                format!("kill {follower}\npartition {leader} | {}\n{is_replaced}", list(&members[3..])),
+            ),
+        };
+        let lines = format!("\n# Check: {property}.\n{lines}heal\ntry start all\n");
+        vec![(LIVENESS, lead(leader)), (property, lines)]
+    }
+
+    /// Returns the lines in which a follower loses data that a commit depends on, and is replaced by `unused`.
+    ///
+    /// The loss comes at the worst moment. Only a bare majority has the last write, and of that majority only the server
+    /// without its data returns. If the others count its vote, they elect a leader without the write.
+    ///
+    /// A peer can prove a loss only if it has heard of the lost data ([`amnesia`](raftlab_node::amnesia)). So this check
+    /// begins with a healthy cluster, and is not one of the random faults.
+    fn lose_data(&self, loss: DataFault, members: &[NodeId], unused: NodeId) -> Vec<Part> {
+        let (leader, victim) = (members[0], members[1]);
+        let (informed, behind) = members[2..].split_at(members.len() / 2 - 1);
+        let prepare = format!(
+            "\n# {victim} loses data that a commit depends on, and is replaced.\nstop-load\nwait {0}\n\
+             expect all caught up within 20s\ncopy-disk {victim}\n{1}wait {0}\n",
+            self.timeouts(4),
+            write("copied"),
+        );
+        let outage = format!("cut-power all\n{}\n", Fault::Data(Target::Server(victim), loss));
+        let refuses =
+            format!("try start {victim}\nwait {}\nexpect {victim} down within 0s\n", self.timeouts(6));
+        let read = "get kept as read\nexpect read reads yes within 20s\n";
+        let again = format!("propose-add {victim} as again\nexpect again failed within 20s\n");
+        vec![
+            (LIVENESS, prepare + &lead(leader) + &each("kill", behind) + &write("kept") + &outage),
+            ("a server that has lost data does not run", each("start", behind) + &refuses),
+            (
+                LIVENESS,
+                format!("start {leader}\n{}expect all caught up within 20s\n", each("start", informed)),
+            ),
+            ("an acknowledged write survives", read.to_string()),
+            (LIVENESS, format!("remove {victim}\n")),
+            ("a removed server is not added again", again),
+            // With one entry per message, a long log takes longer than a recovery may.
+            (LIVENESS, format!("propose add {unused}\nexpect all caught up within 5m\n")),
+        ]
+    }
+
+    fn timeouts(&self, count: u32) -> Time {
+        Time(count * self.election)
+    }
+}
+
+/// Returns the lines that make a server the leader of a healthy cluster.
+fn lead(server: NodeId) -> String {
+    format!("move-leader {server}\nexpect all caught up within 20s\n")
+}
+
+/// Returns the lines of a write that must succeed.
+fn write(key: &str) -> String {
+    format!("put {key} yes\nexpect {key} done within 20s\n")
+}
+
+/// Returns a line with this verb for each server.
+fn each(verb: &str, servers: &[NodeId]) -> String {
+    servers.iter().map(|server| format!("{verb} {server}\n")).collect::<Vec<_>>().concat()
+}

@@ -3,6 +3,7 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::time::UNIX_EPOCH;
 
 use raftlab_units::Failure;
 
@@ -58,6 +59,22 @@ pub fn link_latest(to: &Path) {
 }
 
 fn fresh(command: &str) -> PathBuf {
-    let now = jiff::Timestamp::now().strftime("%Y%m%dT%H%M%SZ").to_string();
+    let now = timestamp(UNIX_EPOCH.elapsed().unwrap_or_default().as_secs());
     Path::new("runs").join(format!("{now}-{command}-{}", std::process::id()))
+}
+
+/// Formats seconds since 1970 as `20261226T074109Z`. A library for dates would add two packages to the build of `check`,
+/// which has a limit of 100.
+pub fn timestamp(seconds: u64) -> String {
+    let (mut year, mut month, mut day) = (1970_u64, 0, seconds / 86_400);
+    loop {
+        let is_leap = year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400));
+        let days = [31, 28 + u64::from(is_leap), 31, 30, 31, 30, 31, 31, 30, 31, 30, 31][month];
+        if day < days {
+            break;
+        }
+        (year, month, day) = (year + u64::from(month == 11), (month + 1) % 12, day - days);
+    }
+    let (hour, minute, second) = (seconds / 3600 % 24, seconds / 60 % 60, seconds % 60);
+    format!("{year}{:02}{:02}T{hour:02}{minute:02}{second:02}Z", month + 1, day + 1)
 }

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 
 use clap::Args;
 use raftlab_cli::Common;
-use raftlab_cli::console::{Console, columns, fit, rerun, wrap_words};
+use raftlab_cli::console::{Console, columns, rerun, wrap_words};
 use raftlab_live::directory::PAGE;
 use raftlab_live::supervise;
 use raftlab_runner::Report;

@@ -12,7 +12,7 @@ fn explored<S: System>(system: &S, depth: u32, symmetry: bool, mode: Mode) -> Re
 }
 
 /// Returns the discoveries, each with the length of its path.
-fn found<S: System>(report: &Report<S>) -> BTreeMap<&'static str, usize> {
+fn path_lengths<S: System>(report: &Report<S>) -> BTreeMap<&'static str, usize> {
     report.discoveries.iter().map(|discovery| (discovery.property, discovery.path.len())).collect()
 }
 
@@ -24,8 +24,8 @@ fn annotated_paxos_has_the_same_states_and_verdicts() {
         let annotated = explored(&paxos::Annotated(model), 99, true, Mode::Exact);
         assert_eq!((annotated.symmetry, annotated.progress.states), (1, plain.progress.states));
         assert_eq!(annotated.levels, plain.levels);
-        assert_eq!(found(&annotated), found(&plain));
-        assert!(found(&annotated).contains_key("value chosen"));
+        assert_eq!(path_lengths(&annotated), path_lengths(&plain));
+        assert!(path_lengths(&annotated).contains_key("value chosen"));
     }
 }
 
@@ -43,8 +43,11 @@ fn annotated_raft_has_the_same_states_and_verdicts() {
             let reduced = explored(&annotated, depth, true, mode);
             assert_eq!(reduced.full_states, plain.progress.states);
             assert!(reduced.progress.states < plain.progress.states);
-            assert_eq!((found(&full), found(&reduced)), (found(&plain), found(&plain)));
+            assert_eq!(
+                (path_lengths(&full), path_lengths(&reduced)),
+                (path_lengths(&plain), path_lengths(&plain))
+            );
         }
-        assert_eq!(found(&plain).contains_key("Election Safety"), servers == 3);
+        assert_eq!(path_lengths(&plain).contains_key("Election Safety"), servers == 3);
     }
 }

@@ -93,8 +93,8 @@ fn moving_a_timer_between_servers_changes_the_hash() {
     let complete: BTreeSet<_> = states.iter().map(hash).collect();
     assert_eq!(complete.len(), states.len());
     // stateright's own hash has collisions among these states. This is the reason for [`Complete`].
-    let own: BTreeSet<_> = states.iter().map(|state| hash(&state.0)).collect();
-    assert!(own.len() < states.len());
+    let incomplete: BTreeSet<_> = states.iter().map(|state| hash(&state.0)).collect();
+    assert!(incomplete.len() < states.len());
 }
 
 type Judged = ActorModel<raft::Server>;

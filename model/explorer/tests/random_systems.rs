@@ -22,7 +22,8 @@ const SYSTEMS_MIN: usize = 20;
 type Tally = BTreeMap<&'static str, usize>;
 
 #[test]
-fn every_feature_occurs_in_reachable_steps() {
+#[ignore = "tests the generator, with a thousand systems"]
+fn every_feature_occurs_in_reachable_steps_in_all_cases() {
     let tally = RefCell::new(Tally::new());
     for_each_system(SYSTEMS, |system| {
         for name in occurring_features(system) {
@@ -62,7 +63,8 @@ fn verdicts(model: &TableModel) -> (Vec<&'static str>, Vec<&'static str>) {
 }
 
 #[test]
-fn properties_have_both_results_across_systems() {
+#[ignore = "tests the generator, with a thousand systems"]
+fn properties_have_both_results_across_systems_in_all_cases() {
     let tallies = RefCell::new((Tally::new(), Tally::new(), 0_usize));
     for_each_system(SYSTEMS, |system| {
         let (reported, silent) = verdicts(&system.model());
@@ -91,7 +93,8 @@ fn properties_have_both_results_across_systems() {
 }
 
 #[test]
-fn state_spaces_are_neither_trivial_nor_large() {
+#[ignore = "tests the generator, with a thousand systems"]
+fn state_spaces_are_neither_trivial_nor_large_in_all_cases() {
     let sizes = RefCell::new(Vec::new());
     for_each_system(SYSTEMS, |system| {
         sizes.borrow_mut().push(system.counts(STATES_MAX).expect("the systems are small"));
@@ -162,7 +165,8 @@ impl Model for WithLengths {
 }
 
 #[test]
-fn naive_search_counts_as_many_states_as_stateright() {
+#[ignore = "tests the generator, with a thousand systems"]
+fn naive_search_counts_as_many_states_as_stateright_in_all_cases() {
     for_each_system(SYSTEMS, |system| {
         let searched = system.counts(STATES_MAX).expect("the systems are small");
         let checker = WithLengths(system.model()).checker().spawn_bfs().join();

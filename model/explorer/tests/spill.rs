@@ -22,7 +22,7 @@ fn run<S: System>(explorer: &Explorer<S>) -> Report<S> {
 }
 
 /// Returns everything that must be equal: counts, levels, coverage, and verdicts with the lengths of their paths.
-fn found<S: System>(report: &Report<S>) -> impl PartialEq + std::fmt::Debug {
+fn results<S: System>(report: &Report<S>) -> impl PartialEq + std::fmt::Debug {
     let discoveries = report.discoveries.iter();
     let mut discoveries: Vec<_> = discoveries
         .map(|discovery| (discovery.property, discovery.is_violation, discovery.path.len()))
@@ -50,7 +50,7 @@ fn compare<'a, S: System + 'a>(
         assert_eq!(expected.spilled, None);
         for slots in slots {
             let report = run(&configure().spill(Spill::new(&directory).slots_max(slots)));
-            assert_eq!(found(&report), found(&expected), "{name}, {threads} threads, {slots} slots");
+            assert_eq!(results(&report), results(&expected), "{name}, {threads} threads, {slots} slots");
             spilled = report.spilled.expect("spill statistics");
             assert!(spilled.runs > 0 && spilled.read > 0, "{name}, {slots} slots: {spilled:?}");
         }
@@ -100,7 +100,7 @@ fn spilling_stays_within_the_memory_limit() {
     let configure = || configure().max_memory(budget);
     assert_eq!(run(&configure()).limit, Some(Limit::Memory));
     let report = run(&configure().spill(Spill::new(directory("budget"))));
-    assert_eq!(found(&report), found(&full));
+    assert_eq!(results(&report), results(&full));
     let spilled = report.spilled.expect("spill statistics");
     assert!(spilled.runs > 0, "{spilled:?}");
     // The limit is only checked twenty times a second.

@@ -366,7 +366,8 @@ fn count_with_bug(system: &System, bug: Bug) -> Result<Counts, TooLarge> {
 }
 
 #[test]
-fn every_wrong_engine_is_detected() {
+#[ignore = "tests the generator, with a thousand systems"]
+fn every_wrong_engine_is_detected_in_all_cases() {
     let systems = RefCell::new(Vec::new());
     for_each_system(SYSTEMS, |system| {
         let right = walk(&system.model(), STATES_MAX).expect("the systems are small");
@@ -396,7 +397,8 @@ fn every_wrong_engine_is_detected() {
 /// stateright's hash of a set does not include its length. Different states can therefore have the same fingerprint,
 /// and one of them is never visited.
 #[test]
-fn incomplete_hash_of_stateright_is_detected() {
+#[ignore = "tests the generator, with a thousand systems"]
+fn incomplete_hash_of_stateright_is_detected_in_all_cases() {
     let detected = RefCell::new(0);
     for_each_system(SYSTEMS, |system| {
         let right = system.counts(STATES_MAX).expect("the systems are small");

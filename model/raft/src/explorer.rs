@@ -87,7 +87,7 @@ impl System for RaftModel {
     fn symmetries(&self) -> Vec<Permutation> {
         let servers = self.inner.actors.len();
         let initial_voters = self.setup.bounds.initial_voters.unwrap_or(servers);
-        if self.setup.is_calm_judged() {
+        if self.setup.checks_liveness() {
             return vec![Permutation::identity(servers)];
         }
         // A server of the initial cluster knows the initial configuration, one that joins does not. The two kinds

@@ -75,8 +75,8 @@ pub use event::{Action, Event, Fault, Label, Reconfiguration, Sent, Tick};
 pub use host_bug::{HostBug, replaces};
 pub use meters::{Counters, Kind};
 pub use property::{
-    COMPACTION, COUNT, Check, CoreStep, LIVENESS, MEMBERSHIP, NO_GROWTH, NO_PANIC, PROPERTIES, Phase,
-    Property, SESSIONS, Schedule, Verdict,
+    COMPACTION, COUNT, Check, CheckResult, CoreStep, LIVENESS, MEMBERSHIP, NO_GROWTH, NO_PANIC, PROPERTIES,
+    Phase, Property, SESSIONS, Schedule,
 };
 pub use raftlab_explorer::{catch_panic, panic_message};
 pub use server::{AppliedHistory, Clock, CommitQuorum, Ghosts, Observed, Server, StaleRead, StepViolation};

@@ -15,7 +15,7 @@ pub use self::liveness::{LIVENESS, Phase, Schedule};
 use crate::server::{Observed, Server, StepViolation};
 
 /// The result of checking a property. An error explains what violates it.
-pub type Verdict = Result<(), String>;
+pub type CheckResult = Result<(), String>;
 
 /// A property that must always hold.
 #[derive(Debug)]
@@ -34,17 +34,17 @@ pub struct Property {
 #[derive(Clone, Copy, Debug)]
 pub enum Check {
     /// Reads one server at a time.
-    One(fn(Observed) -> Verdict),
+    One(fn(Observed) -> CheckResult),
     /// Reads every pair of different servers, in both orders. The only server of a cluster is paired with itself.
-    Pair(fn(Observed, Observed) -> Verdict),
+    Pair(fn(Observed, Observed) -> CheckResult),
     /// Reads all servers at once.
-    All(fn(&[Observed]) -> Verdict),
+    All(fn(&[Observed]) -> CheckResult),
     /// Reads a server before and after a step. Restarts are not checked.
-    Step(fn(Observed, Observed) -> Verdict),
+    Step(fn(Observed, Observed) -> CheckResult),
     /// Reads a server before and after a step or a restart. Before a restart, only what the disk has synced counts.
-    Recovery(fn(Observed, Observed) -> Verdict),
+    Recovery(fn(Observed, Observed) -> CheckResult),
     /// Reads one step of the core, with its input and its effects.
-    Core(fn(&CoreStep) -> Verdict),
+    Core(fn(&CoreStep) -> CheckResult),
     /// Holds if the core did not panic.
     NoPanic,
     /// Holds if the server's term, log length and heartbeat rounds stay within the bounds of the search.
@@ -294,7 +294,7 @@ impl Property {
     /// # Errors
     ///
     /// Returns an explanation if the property is violated.
-    pub fn holds(&self, servers: &[&Server]) -> Verdict {
+    pub fn holds(&self, servers: &[&Server]) -> CheckResult {
         match self.check {
             Check::One(judge) => servers.iter().try_for_each(|server| judge(server.observed())),
             Check::Pair(judge) => servers.iter().try_for_each(|a| {
@@ -318,7 +318,7 @@ impl Property {
     /// # Errors
     ///
     /// Returns an explanation if the property is violated.
-    pub fn holds_of_step(&self, before: Observed, after: Observed, restarted: bool) -> Verdict {
+    pub fn holds_of_step(&self, before: Observed, after: Observed, restarted: bool) -> CheckResult {
         match self.check {
             Check::Recovery(judge) => judge(before, after),
             Check::Step(judge) if !restarted => judge(before, after),

@@ -116,7 +116,7 @@ impl Setup {
     }
 
     /// Returns whether a liveness property is among those to check.
-    pub fn is_calm_judged(&self) -> bool {
+    pub fn checks_liveness(&self) -> bool {
         self.judged().any(Property::is_liveness)
     }
 }

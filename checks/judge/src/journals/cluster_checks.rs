@@ -5,7 +5,7 @@ use std::iter::once;
 use std::mem::discriminant;
 
 use raftlab_core::{Entry, Index, Input, NodeId, Payload, Raft, Snapshot};
-use raftlab_model::{Check, Ghosts, Observed, Verdict};
+use raftlab_model::{Check, CheckResult, Ghosts, Observed};
 
 use super::applied_log::fingerprint;
 use super::properties::When;
@@ -122,7 +122,7 @@ impl Run {
     /// # Errors
     ///
     /// Explains the difference.
-    pub fn check_snapshot(&mut self, id: NodeId, snapshot: &Snapshot, is_own: bool) -> Verdict {
+    pub fn check_snapshot(&mut self, id: NodeId, snapshot: &Snapshot, is_own: bool) -> CheckResult {
         let fingerprint = fingerprint(snapshot);
         if !is_own {
             let is_known = self.snapshots_taken.get(&snapshot.last) == Some(&fingerprint);

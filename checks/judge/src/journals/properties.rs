@@ -6,7 +6,7 @@
 //! not touch.
 
 use raftlab_core::Index;
-use raftlab_model::{Check, Observed, Property, Verdict};
+use raftlab_model::{Check, CheckResult, Observed, Property};
 
 use super::applied_log::AppliedLog;
 use super::server::Server;
@@ -126,7 +126,7 @@ impl PropertyChecks {
     }
 
     /// Calls `check` for every property that `when` triggers and that is not violated yet.
-    pub(super) fn check(&mut self, when: When, mut check: impl FnMut(&'static Property) -> Verdict) {
+    pub(super) fn check(&mut self, when: When, mut check: impl FnMut(&'static Property) -> CheckResult) {
         for checked in self.all.iter_mut().filter(|checked| checked.when == when && !checked.is_violated) {
             checked.times += 1;
             if let Err(why) = check(checked.property) {
@@ -137,7 +137,7 @@ impl PropertyChecks {
     }
 
     /// Records `verdict` as the result of a check for every property that `when` triggers.
-    pub fn record(&mut self, when: When, verdict: &Verdict) {
+    pub fn record(&mut self, when: When, verdict: &CheckResult) {
         self.check(when, |_| verdict.clone());
     }
 

@@ -6,7 +6,7 @@
 use std::collections::VecDeque;
 
 use raftlab_core::{Entry, Membership, NodeId, Snapshot};
-use raftlab_model::Verdict;
+use raftlab_model::CheckResult;
 use raftlab_node::kv::Store;
 
 use super::figures::Digest;
@@ -32,7 +32,7 @@ impl StateMachine {
     /// # Errors
     ///
     /// Fails if the snapshot contains no valid state.
-    pub fn restore(&mut self, id: NodeId, snapshot: &Snapshot, digest: Digest) -> Verdict {
+    pub fn restore(&mut self, id: NodeId, snapshot: &Snapshot, digest: Digest) -> CheckResult {
         self.digest = digest;
         let restored = Store::restore(&snapshot.state);
         self.store =
@@ -47,7 +47,7 @@ impl StateMachine {
     /// # Errors
     ///
     /// Explains the difference.
-    pub fn check_snapshot(&mut self, id: NodeId, snapshot: &Snapshot, in_force: &Membership) -> Verdict {
+    pub fn check_snapshot(&mut self, id: NodeId, snapshot: &Snapshot, in_force: &Membership) -> CheckResult {
         while self.pending.front().is_some_and(|entry| entry.id.index <= snapshot.last.index) {
             // An entry out of order was already reported as misapplied.
             let next =

@@ -2,13 +2,13 @@
 
 use raftlab_core::Membership;
 
-use super::{Verdict, safety};
+use super::{CheckResult, safety};
 use crate::server::Observed;
 use crate::snapshot::{decode, encode, memberships};
 
 /// Checks that every snapshot, in memory or on disk, equals the state of a state machine that applied the entries up
 /// to its last index, and contains the configuration in force there.
-pub fn snapshots_match(servers: &[Observed]) -> Verdict {
+pub fn snapshots_match(servers: &[Observed]) -> CheckResult {
     let applied = servers.iter().map(|server| &server.ghosts.applied).max_by_key(|applied| applied.len());
     let applied = applied.map_or(&[][..], Vec::as_slice);
     let initial_voters = Membership::of(safety::initial_voters(servers).clone());

@@ -12,7 +12,7 @@ use raftlab_core::{
 use raftlab_explorer::{catch_panic, panic_message};
 
 use super::membership::members_below;
-use super::{Check, PROPERTIES, Property, Verdict};
+use super::{Check, CheckResult, PROPERTIES, Property};
 use crate::server::{Observed, StepViolation};
 
 /// One step of the core, as its host sees it.
@@ -60,7 +60,7 @@ pub(crate) fn unanswered(raft: &Raft) -> Vec<ReadId> {
 
 /// Checks that every running timer was started: a host starts no timer by itself, and one that has fired stops. Also
 /// checks that a follower tracks contact with its leader only if pre-vote, disregard-votes or a lease needs that.
-pub fn timers_are_started(step: &CoreStep) -> Verdict {
+pub fn timers_are_started(step: &CoreStep) -> CheckResult {
     let features = step.raft.config().features();
     let waits = features.pre_vote || features.disregard_votes || features.lease().is_some();
     if let Role::Follower { leader, in_contact: true } = step.raft.role()
@@ -82,7 +82,7 @@ pub fn timers_are_started(step: &CoreStep) -> Verdict {
 /// Checks that a reply changes the leader's knowledge of a follower only if it is from the leader's own term and says
 /// something new, and that any other reply makes the leader send nothing again. An older reply may be about entries
 /// that the follower has replaced since. If duplicates caused new messages, a network that duplicates could be flooded.
-pub fn acknowledgements_are_current(step: &CoreStep) -> Verdict {
+pub fn acknowledgements_are_current(step: &CoreStep) -> CheckResult {
     let (raft, Some(Input::Receive { from, message })) = (step.raft, step.input) else { return Ok(()) };
     let before = step.before.and_then(|before| before.progress(*from));
     let (Some(before), Some(now)) = (before, raft.progress(*from)) else { return Ok(()) };
@@ -120,7 +120,7 @@ pub fn acknowledgements_are_current(step: &CoreStep) -> Verdict {
 }
 
 /// Checks that a server replies truly to leaders and candidates, and ignores what no correct leader can send.
-pub fn replies_are_true(step: &CoreStep) -> Verdict {
+pub fn replies_are_true(step: &CoreStep) -> CheckResult {
     replies_truly(step)?;
     replies_to_requests(step)?;
     keeps_promises(step)?;
@@ -131,7 +131,7 @@ pub fn replies_are_true(step: &CoreStep) -> Verdict {
 
 /// Checks that a request from an earlier term gets a reply with the current term (§5.1), and that neither such a request
 /// nor a pre-vote changes the server. A vote request is ignored only to protect a leader (dissertation 4.2.3).
-fn replies_to_requests(step: &CoreStep) -> Verdict {
+fn replies_to_requests(step: &CoreStep) -> CheckResult {
     let (Some(before), Some(Input::Receive { from, message })) = (step.before, step.input) else {
         return Ok(());
     };
@@ -165,7 +165,7 @@ fn replies_to_requests(step: &CoreStep) -> Verdict {
 /// Checks the promises behind leases. A follower refuses to vote for as long as its reply promises, and stores that
 /// time. A leader does not rely on promises that were made under another configuration, or before a leadership
 /// transfer.
-fn keeps_promises(step: &CoreStep) -> Verdict {
+fn keeps_promises(step: &CoreStep) -> CheckResult {
     let (raft, Some(before)) = (step.raft, step.before) else { return Ok(()) };
     let waits = step.effects.restart.contains(&Timer::LeaderContact);
     for (_, reply) in &step.sent {
@@ -176,9 +176,9 @@ fn keeps_promises(step: &CoreStep) -> Verdict {
             ));
         }
     }
-    let own = raft.config().lease().map_or(Span(0), |lease| lease.promise);
+    let configured = raft.config().lease().map_or(Span(0), |lease| lease.promise);
     let was_waiting = before.timers().contains(&Timer::LeaderContact);
-    if was_waiting && waits && raft.promise() > own {
+    if was_waiting && waits && raft.promise() > configured {
         return Err(format!("{raft} renews a lease promise from before its restart instead of ending it"));
     }
     let (Some(was), Some(is)) = (before.reads(), raft.reads()) else { return Ok(()) };
@@ -208,7 +208,7 @@ fn is_request(body: &Body) -> bool {
 /// Checks that a server accepts what a leader sends only if its log then agrees with it, and rejects it only if its log
 /// does not. Also checks that nothing but a request is answered: otherwise two servers could answer each other without
 /// end.
-fn replies_truly(step: &CoreStep) -> Verdict {
+fn replies_truly(step: &CoreStep) -> CheckResult {
     let Some(Input::Receive { message, .. }) = step.input.filter(|_| !step.sent.is_empty()) else {
         return Ok(());
     };
@@ -247,7 +247,7 @@ fn replies_truly(step: &CoreStep) -> Verdict {
 
 /// Runs [`ignores_impossible`] unless this thread has already done so for the same state. That check takes longer than
 /// the rest of a step, and many steps lead to the same state.
-fn ignores_impossible_cached(raft: &Raft) -> Verdict {
+fn ignores_impossible_cached(raft: &Raft) -> CheckResult {
     const STATES_MAX: usize = 1 << 13;
     thread_local!(static PASSED: RefCell<HashSet<Raft>> = RefCell::default());
     PASSED.with_borrow_mut(|passed| {
@@ -264,7 +264,7 @@ fn ignores_impossible_cached(raft: &Raft) -> Verdict {
 
 /// Checks that the server does not change if it receives a message that no correct leader of its term can send. Such a
 /// message could damage its log for good.
-fn ignores_impossible(raft: &Raft) -> Verdict {
+fn ignores_impossible(raft: &Raft) -> CheckResult {
     let mut after = raft.clone();
     for (at, body) in impossible(raft).into_iter().enumerate() {
         let message = |body| Message { term: raft.term(), body };
@@ -331,20 +331,20 @@ fn impossible(raft: &Raft) -> Vec<Body> {
 }
 
 /// Checks that every request gets a true answer at once, and that every accepted read is later answered or refused.
-pub fn requests_are_answered(step: &CoreStep) -> Verdict {
+pub fn requests_are_answered(step: &CoreStep) -> CheckResult {
     answers_truly(step)?;
     keeps_reads(step)?;
     compacts_only_committed(step.raft)
 }
 
 /// Checks that the host can compact neither an uncommitted entry, nor one that is compacted already.
-fn compacts_only_committed(raft: &Raft) -> Verdict {
+fn compacts_only_committed(raft: &Raft) -> CheckResult {
     let wrong =
         [raft.log().base().index, raft.commit().next()].into_iter().find(|index| raft.can_compact(*index));
     wrong.map_or(Ok(()), |index| Err(format!("{raft} wrongly allows compaction up to index {index}")))
 }
 
-fn answers_truly(step: &CoreStep) -> Verdict {
+fn answers_truly(step: &CoreStep) -> CheckResult {
     let (raft, answer) = (step.raft, step.effects.answer);
     let payload = |index| raft.log().get(index).map(|entry| &entry.payload);
     let Some(input) = step.input else { return Ok(()) };
@@ -431,7 +431,7 @@ fn is_true_refusal(raft: &Raft, refusal: Refusal) -> bool {
 }
 
 /// Checks that every accepted read is still open, or is now either answered or refused.
-fn keeps_reads(step: &CoreStep) -> Verdict {
+fn keeps_reads(step: &CoreStep) -> CheckResult {
     let mut before = step.before.map(unanswered).unwrap_or_default();
     if let (Some(Input::Read(id)), Some(Answer::Reading)) = (step.input, step.effects.answer) {
         before.push(*id);
@@ -449,7 +449,7 @@ fn keeps_reads(step: &CoreStep) -> Verdict {
 
 /// Checks that the disk has the persistent state of Figure 2, unless it is still writing. The term of a leader must be
 /// on its disk even then.
-pub fn disk_is_up_to_date(server: Observed) -> Verdict {
+pub fn disk_is_up_to_date(server: Observed) -> CheckResult {
     let Observed { raft, disk, after, .. } = server;
     if raft.is_leader() && disk.term < raft.term() {
         return Err(format!("{raft} leads before its term is durable: its disk has term {}", disk.term));

@@ -34,7 +34,7 @@ use raftlab_core::{
 };
 
 use super::membership::Electable;
-use super::{Check, Property, Verdict, unanswered};
+use super::{Check, CheckResult, Property, unanswered};
 use crate::server::Server;
 
 /// A deterministic liveness test: phases with fixed faults to run the cluster through, and a goal to reach.
@@ -44,7 +44,7 @@ pub struct Schedule {
     pub phases: &'static [Phase],
     /// Function that checks the result. It receives one list of servers for each phase: their state at the end of that
     /// phase.
-    pub goal: fn(&[Vec<Raft>]) -> Verdict,
+    pub goal: fn(&[Vec<Raft>]) -> CheckResult,
 }
 
 /// A period in which the faults do not change.
@@ -84,7 +84,7 @@ impl Schedule {
     /// # Errors
     ///
     /// Returns an explanation if the condition does not hold, or if the servers never stop exchanging messages.
-    pub fn holds(&self, servers: &[&Server]) -> Verdict {
+    pub fn holds(&self, servers: &[&Server]) -> CheckResult {
         self.run(servers).map_err(|(why, timeline)| format!("{why}: {}", timeline.join(" · ")))
     }
 
@@ -137,7 +137,7 @@ impl Run {
         run
     }
 
-    fn run_phase(&mut self, phase: &Phase) -> Verdict {
+    fn run_phase(&mut self, phase: &Phase) -> CheckResult {
         let (end, mut proposal) = (self.now + phase.ticks, self.now + 3);
         for at in 0..self.rafts.len() {
             self.write(at, phase);
@@ -191,7 +191,7 @@ impl Run {
     }
 
     /// Sends a request to every leader, and delivers all messages that result.
-    fn ask_leaders(&mut self, request: fn(&Raft) -> Input, phase: &Phase) -> Verdict {
+    fn ask_leaders(&mut self, request: fn(&Raft) -> Input, phase: &Phase) -> CheckResult {
         let leaders = self.rafts.iter().filter(|raft| raft.is_leader());
         let requests: Vec<_> = leaders.map(|leader| (leader.id(), request(leader))).collect();
         for (id, request) in requests {
@@ -200,7 +200,7 @@ impl Run {
         self.deliver_all(phase)
     }
 
-    fn deliver_all(&mut self, phase: &Phase) -> Verdict {
+    fn deliver_all(&mut self, phase: &Phase) -> CheckResult {
         let mut left = DELIVERIES_MAX;
         while let Some((from, to, message)) = self.in_flight.pop_front() {
             if (phase.is_cut)(from, to) {
@@ -497,7 +497,7 @@ fn successor(leader: &Raft) -> NodeId {
 }
 
 /// Checks that a leadership transfer succeeded: the `successor` of the first phase's leader leads after the last phase.
-fn successor_leads(ends: &[Vec<Raft>]) -> Verdict {
+fn successor_leads(ends: &[Vec<Raft>]) -> CheckResult {
     let leader_at_end = |servers: Option<&Vec<Raft>>| servers.and_then(|servers| leader(servers).cloned());
     let Some(was) = leader_at_end(ends.first()) else {
         return Err("no server led in the first phase".into());
@@ -516,7 +516,7 @@ fn has_given_up_lease(ends: &[Vec<Raft>]) -> bool {
 }
 
 /// Checks that the leader has answered all reads. The property `requests are answered` checks that it drops none.
-fn no_read_is_open(ends: &[Vec<Raft>]) -> Verdict {
+fn no_read_is_open(ends: &[Vec<Raft>]) -> CheckResult {
     let Some(leader) = ends.last().and_then(|servers| leader(servers)) else {
         return Err("no server leads".into());
     };
@@ -538,7 +538,7 @@ fn one_link_left(from: NodeId, to: NodeId) -> bool {
 
 /// Checks that the leader at the end of the first phase still leads the same term at the end of the last one. Nothing
 /// is required if that leader is `cut_off`.
-fn leader_is_stable(ends: &[Vec<Raft>], cut_off: Option<NodeId>) -> Verdict {
+fn leader_is_stable(ends: &[Vec<Raft>], cut_off: Option<NodeId>) -> CheckResult {
     let (Some(before), Some(after)) = (ends.first(), ends.last()) else { return Ok(()) };
     let Some(was) = leader(before) else { return Err("no server led in the first phase".into()) };
     if Some(was.id()) == cut_off {
@@ -562,7 +562,7 @@ fn leader(servers: &[Raft]) -> Option<&Raft> {
 ///
 /// If configurations change, it is possible that the remaining servers cannot elect any of them. Then nothing is
 /// required.
-fn others_follow_one_leader(ends: &[Vec<Raft>], gone: &[NodeId]) -> Verdict {
+fn others_follow_one_leader(ends: &[Vec<Raft>], gone: &[NodeId]) -> CheckResult {
     let last = ends.last().into_iter().flatten();
     let servers: Vec<_> = last.filter(|raft| !gone.contains(&raft.id())).cloned().collect();
     let all: Vec<_> = servers.iter().collect();

@@ -5,14 +5,14 @@ use std::sync::Arc;
 
 use raftlab_core::{Entry, Membership, NodeId, Payload, Raft, Role, Standing, Voters};
 
-use super::Verdict;
+use super::CheckResult;
 use crate::server::Observed;
 
 /// Checks that any two servers that could be elected now need a vote from the same server.
 ///
 /// A server can be elected if the voters whose logs are no more up-to-date than its own (§5.4.1) form a majority of
 /// its configuration. Two such servers must share a voter, which cannot vote for both in one term.
-pub fn electing_quorums_overlap(servers: &[Observed]) -> Verdict {
+pub fn electing_quorums_overlap(servers: &[Observed]) -> CheckResult {
     let has_changed = |raft: &Raft| raft.log().changes().next().is_some() || raft.snapshot().is_some();
     if !servers.iter().any(|server| has_changed(server.raft)) {
         return Ok(());
@@ -66,7 +66,7 @@ pub(super) fn members_below(raft: &Raft) -> &Membership {
 }
 
 /// Checks that every majority of a configuration overlaps with every majority of the next one in the log.
-pub fn configurations_overlap(server: Observed) -> Verdict {
+pub fn configurations_overlap(server: Observed) -> CheckResult {
     let first = members_below(server.raft);
     let mut before = first.voters();
     for (at, members) in server.raft.log().changes() {
@@ -101,7 +101,7 @@ fn can_be_disjoint((a, of_a): (usize, usize), (b, of_b): (usize, usize), shared:
 ///
 /// The ghost variable `highest_commit` provides that index, because a crash makes a server forget its commitIndex while
 /// the entry stays committed.
-pub fn one_change_in_flight(servers: &[Observed]) -> Verdict {
+pub fn one_change_in_flight(servers: &[Observed]) -> CheckResult {
     let committed = servers.iter().map(|server| server.ghosts.highest_commit).max().unwrap_or_default();
     for server in servers {
         let open: Vec<_> = server.raft.log().changes().filter(|(at, _)| *at > committed).collect();
@@ -116,7 +116,7 @@ pub fn one_change_in_flight(servers: &[Observed]) -> Verdict {
 }
 
 /// Checks that a leader is a voter of its configuration, or is only waiting for its own removal to be committed.
-pub fn voters_lead(server: Observed) -> Verdict {
+pub fn voters_lead(server: Observed) -> CheckResult {
     let raft = server.raft;
     if !raft.is_leader() || may_lead(raft) {
         return Ok(());
@@ -127,7 +127,7 @@ pub fn voters_lead(server: Observed) -> Verdict {
 
 /// Checks that the core uses the last configuration in its log, else that of its snapshot, else the initial one, and
 /// that a leader replicates to exactly the other members. Reads the entries themselves, not the core's list of changes.
-pub fn latest_is_in_use(server: Observed) -> Verdict {
+pub fn latest_is_in_use(server: Observed) -> CheckResult {
     let raft = server.raft;
     let of_entry = |entry: &Entry| match &entry.payload {
         Payload::Membership(members) => Some(Arc::clone(members)),

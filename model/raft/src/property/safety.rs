@@ -2,10 +2,10 @@
 
 use raftlab_core::{Entry, Index, Membership, Role, Voters};
 
-use super::Verdict;
+use super::CheckResult;
 use crate::server::{Observed, StaleRead};
 
-fn check(holds: bool, why: impl FnOnce() -> String) -> Verdict {
+fn check(holds: bool, why: impl FnOnce() -> String) -> CheckResult {
     if holds { Ok(()) } else { Err(why()) }
 }
 
@@ -15,12 +15,12 @@ fn position(index: Index, beyond: Index) -> usize {
     before.and_then(|position| position.try_into().ok()).unwrap_or(usize::MAX)
 }
 
-pub fn election_safety(a: Observed, b: Observed) -> Verdict {
+pub fn election_safety(a: Observed, b: Observed) -> CheckResult {
     let shared = a.ghosts.led_terms.iter().find(|term| a.id() != b.id() && b.ghosts.led_terms.contains(term));
     shared.map_or(Ok(()), |term| Err(format!("{} and {} both led term {term}", a.id(), b.id())))
 }
 
-pub fn leader_append_only(before: Observed, after: Observed) -> Verdict {
+pub fn leader_append_only(before: Observed, after: Observed) -> CheckResult {
     let still_leads =
         before.raft.is_leader() && after.raft.is_leader() && before.raft.term() == after.raft.term();
     let kept = !still_leads || after.entries().starts_with(&before.entries());
@@ -35,7 +35,7 @@ pub fn leader_append_only(before: Observed, after: Observed) -> Verdict {
     })
 }
 
-pub fn log_matching(a: Observed, b: Observed) -> Verdict {
+pub fn log_matching(a: Observed, b: Observed) -> CheckResult {
     let (left, right) = (a.entries(), b.entries());
     let same = left.iter().zip(&*right).rposition(|(x, y)| x.id == y.id).map_or(0, |at| at + 1);
     check(left[..same] == right[..same], || {
@@ -50,7 +50,7 @@ pub fn log_matching(a: Observed, b: Observed) -> Verdict {
     })
 }
 
-pub fn leader_completeness(leader: Observed, server: Observed) -> Verdict {
+pub fn leader_completeness(leader: Observed, server: Observed) -> CheckResult {
     if !leader.raft.is_leader() {
         return Ok(());
     }
@@ -59,7 +59,7 @@ pub fn leader_completeness(leader: Observed, server: Observed) -> Verdict {
 }
 
 /// Checks that `leader` has the entries that `server` considered committed in earlier terms.
-fn has_committed(leader: Observed, server: Observed) -> Verdict {
+fn has_committed(leader: Observed, server: Observed) -> CheckResult {
     let term = leader.raft.term();
     let mut older = server.committed().filter(|(_, committed_in)| *committed_in < term);
     let held = leader.entries();
@@ -76,7 +76,7 @@ fn has_committed(leader: Observed, server: Observed) -> Verdict {
     })
 }
 
-pub fn state_machine_safety(servers: &[Observed]) -> Verdict {
+pub fn state_machine_safety(servers: &[Observed]) -> CheckResult {
     for a in servers {
         if let Some(entry) = &a.ghosts.misapplied {
             return Err(format!("{} applied {entry} after {:?}", a.id(), a.ghosts.applied));
@@ -96,7 +96,7 @@ pub fn state_machine_safety(servers: &[Observed]) -> Verdict {
     Ok(())
 }
 
-pub fn committed_on_a_quorum(servers: &[Observed]) -> Verdict {
+pub fn committed_on_a_quorum(servers: &[Observed]) -> CheckResult {
     let has = |id, entry: &Entry| servers.iter().any(|server| server.id() == id && server.has_durable(entry));
     for server in servers {
         for (entry, _) in server.committed() {
@@ -121,7 +121,7 @@ pub fn initial_voters<'a>(servers: &[Observed<'a>]) -> &'a Voters {
     initial.max_by_key(|voters| voters.len()).expect("a world has servers")
 }
 
-pub fn commit_rule(before: Observed, after: Observed) -> Verdict {
+pub fn commit_rule(before: Observed, after: Observed) -> CheckResult {
     let (from, to) = (before.raft.commit(), after.raft.commit());
     if !before.raft.is_leader() || before.raft.term() != after.raft.term() || to <= from {
         return Ok(());
@@ -146,7 +146,7 @@ pub fn commit_rule(before: Observed, after: Observed) -> Verdict {
     })
 }
 
-pub fn match_is_correct(leader: Observed, follower: Observed) -> Verdict {
+pub fn match_is_correct(leader: Observed, follower: Observed) -> CheckResult {
     let Some(progress) = leader.raft.progress(follower.id()) else { return Ok(()) };
     if leader.raft.term() != follower.raft.term() {
         return Ok(());
@@ -168,7 +168,7 @@ pub fn match_is_correct(leader: Observed, follower: Observed) -> Verdict {
     })
 }
 
-pub fn next_above_match(leader: Observed) -> Verdict {
+pub fn next_above_match(leader: Observed) -> CheckResult {
     let Role::Leader { peers, .. } = leader.raft.role() else { return Ok(()) };
     let below = peers.iter().find(|(_, progress)| progress.next_index <= progress.match_index);
     below.map_or(Ok(()), |(peer, progress)| {
@@ -181,7 +181,7 @@ pub fn next_above_match(leader: Observed) -> Verdict {
     })
 }
 
-pub fn match_monotone(before: Observed, after: Observed) -> Verdict {
+pub fn match_monotone(before: Observed, after: Observed) -> CheckResult {
     if before.raft.term() != after.raft.term() {
         return Ok(());
     }
@@ -200,17 +200,17 @@ pub fn match_monotone(before: Observed, after: Observed) -> Verdict {
     Ok(())
 }
 
-pub fn commit_monotone(before: Observed, after: Observed) -> Verdict {
+pub fn commit_monotone(before: Observed, after: Observed) -> CheckResult {
     let (was, is) = (before.raft.commit(), after.raft.commit());
     check(was <= is, || format!("{}'s commitIndex decreased from {was} to {is}", before.id()))
 }
 
-pub fn term_monotone(before: Observed, after: Observed) -> Verdict {
+pub fn term_monotone(before: Observed, after: Observed) -> CheckResult {
     let (was, is) = (before.raft.term(), after.raft.term());
     check(was <= is, || format!("{}'s term decreased from {was} to {is}", before.id()))
 }
 
-pub fn one_vote_per_term(before: Observed, after: Observed) -> Verdict {
+pub fn one_vote_per_term(before: Observed, after: Observed) -> CheckResult {
     let (was, is) = (before.raft, after.raft);
     let kept = was.term() != is.term() || was.voted_for().is_none() || was.voted_for() == is.voted_for();
     check(kept, || {
@@ -220,7 +220,7 @@ pub fn one_vote_per_term(before: Observed, after: Observed) -> Verdict {
     })
 }
 
-pub fn linearizable_reads(server: Observed) -> Verdict {
+pub fn linearizable_reads(server: Observed) -> CheckResult {
     server.ghosts.stale.map_or(Ok(()), |StaleRead { known, shown }| {
         Err(format!(
             "{} answered a read from the log up to {shown}, but {known} had been acknowledged before the read",

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use raftlab_core::{Command, Entry, Index, Payload, SessionId};
 
-use super::Verdict;
+use super::CheckResult;
 use crate::server::Observed;
 use crate::state_machine::{Client, SESSIONS_MAX, client};
 
 /// Checks that each state machine executes a command once, and answers every retry with the first response.
-pub fn exactly_once(server: Observed) -> Verdict {
+pub fn exactly_once(server: Observed) -> CheckResult {
     let Some(machine) = server.machine else { return Ok(()) };
     let id = server.id();
     for (at, (command, again)) in machine.executed.iter().enumerate() {
@@ -37,7 +37,7 @@ pub fn exactly_once(server: Observed) -> Verdict {
 
 /// Checks that a state machine has executed exactly the commands in its log up to lastApplied, has answered them
 /// accordingly, and has the right sessions open.
-pub fn matches_its_log(server: Observed) -> Verdict {
+pub fn matches_its_log(server: Observed) -> CheckResult {
     let Some(machine) = server.machine else { return Ok(()) };
     let applied = &server.ghosts.applied;
     let end = usize::try_from(server.applied.0).unwrap_or(usize::MAX);

@@ -291,12 +291,14 @@ impl Model for RaftModel {
 }
 
 /// Returns one function pointer per property, as stateright requires. A function pointer cannot capture the property,
-/// so its position is a constant of the function.
-fn judge_functions() -> [fn(&RaftModel, &World) -> bool; COUNT] {
+/// so its position is a constant of the function. The functions after the last property are never called.
+fn judge_functions() -> [fn(&RaftModel, &World) -> bool; 64] {
+    const { assert!(COUNT <= 64, "there are more properties than functions") };
     macro_rules! at {
         ($($at:literal)*) => { [$(RaftModel::judge::<$at>),*] };
     }
-    at!(0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25 26 27 28 29 30 31 32 33 34 35 36 37 38 39 40 41)
+    at!(0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25 26 27 28 29 30 31
+        32 33 34 35 36 37 38 39 40 41 42 43 44 45 46 47 48 49 50 51 52 53 54 55 56 57 58 59 60 61 62 63)
 }
 
 impl World {

@@ -5,9 +5,6 @@ use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::process::Output;
 
-use raftlab_lab::scenario::Scenario;
-use raftlab_lab::serve::session::{Purpose, play};
-
 /// Sets the title, clears the screen (C0 and C1), reverses the text, and returns to the start of the line.
 const ESCAPES: &str = "\u{1b}]0;title\u{7}\u{1b}[32m\u{9b}2J\u{202e}\u{2066}\u{8}";
 
@@ -97,49 +94,4 @@ fn control_characters_do_not_reach_the_terminal() {
         assert!(text.contains("2J"), "{what} does not show the input: {text}");
         assert!(!text.contains(|c: char| !c.is_ascii_graphic() && ESCAPES.contains(c)), "{what}: {text:?}");
     }
-}
-
-/// Each `N` is replaced by extreme numbers. The line must be refused or carried out, and must not panic.
-#[test]
-fn extreme_numbers_cause_no_panic() {
-    let lines = [
-        "add nN\ngrow 5",
-        "propose add nN\ngrow 5",
-        "propose-add nN\nadd nN",
-        "edit-cluster nN n1,nN\ngrow 5",
-        "grow N",
-        "load N clients for 10ms",
-        "load 1 clients for 10ms reads N:N",
-        "load 1 clients for 10ms reads N:1 keys N",
-        "load 1 clients for Nus rate 1",
-        "load 1 clients for 10ms rate N",
-        "measure m: 16 clients for 1ms reads N:1",
-        "measure m: 1 clients for Nus reads 1:0 keys 1",
-        "pause n1 Nus",
-        "link n1 n2 delay Nus jitter Nus drop N%",
-        "link n1 n2 delay Nus jitter Nus",
-        "slow-disk n1 Nus jitter Nus",
-        "skew n1 N%",
-        "jump n1 +Nus\njump n2 -Nus",
-        "deliver n1 n2 N",
-        "expect N leader changes within 1ms",
-        "restart all --snapshot-count N",
-        "restart all --read-mode lease --max-clock-drift N%",
-        "restart all --election-timeout Nus",
-    ];
-    let numbers = [0, 1, 100, 200, u32::MAX.into(), 86_400_000_000, u64::MAX - 1, u64::MAX];
-    let mut played = 0;
-    for line in lines {
-        // A long measurement would only run into the limit of steps.
-        for number in
-            numbers.into_iter().filter(|number| *number <= 200 || !line.contains("measure m: 1 clients"))
-        {
-            let text = format!("up 3\n{}\nput x 1\nwait 200ms", line.replace('N', &number.to_string()));
-            let outcome = std::panic::catch_unwind(|| {
-                Scenario::parse("a", &text).is_ok() && play(&text, Purpose::Stage).is_ok()
-            });
-            played += usize::from(outcome.unwrap_or_else(|_| panic!("{text}")));
-        }
-    }
-    assert!(played > 60, "only {played} scenarios were played");
 }

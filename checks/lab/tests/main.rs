@@ -13,7 +13,6 @@ mod share;
 mod shown;
 mod simulated;
 mod verdicts;
-mod web_limits;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

@@ -14,7 +14,7 @@ use raftlab_core::NodeId;
 use raftlab_node::chaos::FaultCount;
 use raftlab_node::operation::Operation;
 use raftlab_observe::{EventLine, Monitoring, Sample, Second, Span, seconds};
-use raftlab_scenario::{Command, Expect, Measure, Scenario};
+use raftlab_scenario::{Command, Expect, Measure, Operate, Scenario};
 use raftlab_units::Failure;
 use serde::{Deserialize, Serialize};
 
@@ -227,6 +227,12 @@ impl Setup {
     /// Returns the commands of the scenario, in order. Empty without a scenario.
     pub fn commands(&self) -> impl DoubleEndedIterator<Item = &Command> + Clone {
         self.scenario.iter().flat_map(|scenario| &scenario.steps).map(|step| &step.command)
+    }
+
+    /// Returns the single requests of the scenario, in order.
+    pub fn requests(&self) -> impl Iterator<Item = &Operate> {
+        self.commands()
+            .filter_map(|command| if let Command::Operate(request) = command { Some(request) } else { None })
     }
 
     /// Returns the command that repeats the run, with its seed.

@@ -25,6 +25,7 @@ pub mod text;
 mod verdict;
 
 use raftlab_judge::history::HistoryReport;
+use raftlab_judge::journals::Options;
 use serde_json::json;
 
 pub use self::analysis::Analysis;
@@ -53,7 +54,13 @@ pub struct Report {
 impl Report {
     /// Judges a run: replays its journals, checks its history, and runs all checks on its record.
     pub fn new(record: Record, journals: &Journals) -> Report {
-        let replay = Replay::new(&record, journals, &replay::options(&record));
+        let options = replay::options(&record);
+        Report::with(record, journals, &options)
+    }
+
+    /// Does the same as [`Report::new`], with other [options](replay::options) for the replay.
+    pub fn with(record: Record, journals: &Journals, options: &Options) -> Report {
+        let replay = Replay::new(&record, journals, options);
         let history = replay::history(&record, replay.as_ref());
         Report::of(record, replay, Some(history))
     }

@@ -12,7 +12,7 @@ mod workers;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use futures_util::FutureExt;
@@ -55,6 +55,15 @@ pub struct Simulated {
     inner: Mutex<Inner>,
 }
 
+/// Limits of a simulation whose scenario may be hostile.
+#[derive(Clone, Debug)]
+pub struct Limits {
+    /// Maximum [work](World::work) of the simulator, and maximum [size](Recorder::size) of the journals.
+    pub steps_max: u64,
+    /// Flag that stops the simulation when another thread sets it.
+    pub cancel: Arc<AtomicBool>,
+}
+
 /// Records the inputs of every core, unless the run has no journals.
 #[derive(Debug)]
 struct Inputs(Option<Recorder>);
@@ -83,38 +92,50 @@ pub fn simulate(setup: Setup) -> Result<Run, Failure> {
 ///
 /// Those of [`simulate`].
 pub fn simulate_with(setup: Setup, listener: Listener) -> Result<Run, Failure> {
-    let cluster = cluster(setup, listener, u64::MAX)?;
+    let cluster = cluster(setup, listener, Limits { steps_max: u64::MAX, cancel: Arc::default() })?;
     let run = async {
         cluster.bootstrap().await?;
         play(&cluster).await;
         cluster.shut_down().await
     };
-    // A core without one of its rules may panic, or never stop sending. What happened until then is still judged.
-    cluster.run.add(match catch_panic(|| run.now_or_never()) {
-        Ok(Some(run)) => return run,
-        Ok(None) => {
-            Fact::Stopped(Failure::data("servers exchange messages without end: --max-inputs is reached"))
-        }
-        Err(panic) => Fact::Panic(panic_message(&*panic)),
-    });
+    complete(&cluster, run).unwrap_or_else(|| {
+        // A core without one of its rules may never stop sending. What happened until then is still judged.
+        let endless = Failure::data("servers exchange messages without end: --max-inputs is reached");
+        abort(&cluster, Fact::Stopped(endless))
+    })
+}
+
+/// Runs a future that plays on a simulated [`cluster()`] and ends its run. Returns `None` if a limit is reached first. A
+/// core without one of its rules may panic: then the run ends there, with the panic in its record.
+pub fn complete(
+    cluster: &Cluster,
+    run: impl Future<Output = Result<Run, Failure>>,
+) -> Option<Result<Run, Failure>> {
+    catch_panic(|| run.now_or_never())
+        .unwrap_or_else(|panic| Some(abort(cluster, Fact::Panic(panic_message(&*panic)))))
+}
+
+/// Ends a run at once, for this reason.
+fn abort(cluster: &Cluster, reason: Fact) -> Result<Run, Failure> {
+    cluster.run.add(reason);
     cluster.run.abandon_requests();
     cluster.finish()
 }
 
 /// Creates a simulated cluster whose servers are not running yet. Its futures are ready at once, so they need no runtime.
-/// Only after `steps_max` steps of the simulator time stands still, and a [sleep](Backend::sleep) never ends.
+/// Only at one of the `limits` time stands still, and a [sleep](Backend::sleep) never ends.
 ///
 /// # Errors
 ///
 /// If the flags of the servers are invalid.
-pub fn cluster(setup: Setup, listener: Listener, steps_max: u64) -> Result<Cluster, Failure> {
+pub fn cluster(setup: Setup, listener: Listener, limits: Limits) -> Result<Cluster, Failure> {
     let recorder = Recorder::default();
     let inputs = Box::new(Inputs(setup.is_recorded.then(|| recorder.clone())));
     let (without, flags) = spec::without(&setup.flags)?;
     let settings = spec::settings(&flags)?;
     let world = World::new(setup.seed, settings.spec, settings.durations, inputs);
     let mut world = host_bugs::weaken(world, without);
-    world.limit_events(steps_max);
+    world.limit_work(limits.steps_max);
     let clock = Arc::clone(world.clock());
     let run = Arc::new(Recording::new(setup, Box::new(move || clock.load(Ordering::Relaxed)), listener));
     let inner = Inner {
@@ -124,7 +145,7 @@ pub fn cluster(setup: Setup, listener: Listener, steps_max: u64) -> Result<Clust
         requests: BTreeMap::new(),
         sample_at: 0,
         stops: 0,
-        steps_max,
+        limits,
         recorder,
         settings,
     };

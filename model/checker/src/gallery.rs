@@ -150,7 +150,7 @@ impl Trace {
             *last = format!("{last} With it, it holds in all {states}.");
         }
         let lines = self.facts.iter().map(|(key, value)| format!("{key:9} {value}")).collect();
-        stream.details.push(Detail { title: "About this trace".to_string(), lines });
+        stream.details.push(Detail::new("About this trace", lines));
         stream
     }
 }

@@ -9,8 +9,10 @@
 //! | [`gallery`] | the rules of Raft that can be disabled, and what breaks without each of them |
 //! | [`search`], [`walk`], [`mod@shrink`] | exhaustive search, random walks, and how to shorten what they find |
 //! | [`story`], [`trace`] | one execution, step by step, and the file that records it |
+//! | [`browse`] | executions that a person chooses, step by step |
 //! | [`explain`], [`stream`] | a step in plain words, and an execution as the events that the viewer draws |
 
+pub mod browse;
 pub mod catalogue;
 pub mod explain;
 pub mod gallery;

@@ -7,6 +7,7 @@ mod explorer;
 mod stateright;
 
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
 
@@ -52,6 +53,8 @@ pub struct Plan {
     pub timeout: Option<Duration>,
     /// Maximum memory in bytes: of the explorer's tables, or of this process with another engine.
     pub max_memory: Option<u64>,
+    /// Flag that stops a search of the explorer, in place of [`INTERRUPTED`].
+    pub interrupt: Option<Arc<AtomicBool>>,
     /// Directory in which the search is saved, at intervals and when a limit stops it.
     pub checkpoint: Option<PathBuf>,
     /// Directory of a saved search to continue.

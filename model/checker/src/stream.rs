@@ -95,7 +95,7 @@ impl Story {
             && let Err((end, timeline)) = schedule.run(&self.last().servers())
         {
             violation = Violation::new(property.name, format!("from here on, {end}"), &[]);
-            stream.details.push(Detail { title: "After the last step".to_string(), lines: timeline });
+            stream.details.push(Detail::new("After the last step", timeline));
         }
         if let Some(last) = stream.events.last_mut() {
             (last.mark, last.violation) = (Some(Mark::Violation), Some(violation));
@@ -188,6 +188,7 @@ pub fn message(id: u64, from: NodeId, to: NodeId, message: &core::Message) -> Me
         term: message.term.0,
         label: label(&message.body),
         text: message.body.to_string(),
+        is_heartbeat: matches!(&message.body, Body::AppendEntries { entries, .. } if entries.is_empty()),
     }
 }
 

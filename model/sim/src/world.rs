@@ -49,7 +49,9 @@ pub struct World {
     watch: Box<dyn WorldObserver>,
     fingerprint: DefaultHasher,
     events: u64,
-    events_max: u64,
+    /// Number of log entries, and of KiB of snapshots, in all messages so far.
+    payload: u64,
+    work_max: u64,
 }
 
 /// An event in the queue.
@@ -91,7 +93,8 @@ impl World {
             watch,
             fingerprint: DefaultHasher::new(),
             events: 0,
-            events_max: u64::MAX,
+            payload: 0,
+            work_max: u64::MAX,
         }
     }
 
@@ -137,9 +140,15 @@ impl World {
         self.events
     }
 
-    /// Limits the number of [events](World::events). After that many, the world stands still.
-    pub fn limit_events(&mut self, max: u64) {
-        self.events_max = max;
+    /// Returns a measure of the time and memory that the world has needed: its [events](World::events), plus the log
+    /// entries and the KiB of snapshots in its messages.
+    pub fn work(&self) -> u64 {
+        self.events + self.payload
+    }
+
+    /// Limits the [work](World::work). After that much, the world stands still.
+    pub fn limit_work(&mut self, max: u64) {
+        self.work_max = max;
     }
 
     /// Returns a hash of everything that has happened, and of the state of every server.
@@ -250,7 +259,7 @@ impl World {
 
     /// Runs until a client's request ends, and returns that request. Returns `None` if none ends by the time `until`.
     pub fn run(&mut self, until: Time) -> Option<FinishedRequest> {
-        while self.events < self.events_max {
+        while self.work() < self.work_max {
             let Some((at, event)) = self.queue.pop(until) else {
                 self.set_now(until);
                 break;

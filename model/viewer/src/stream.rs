@@ -114,6 +114,9 @@ pub struct Event {
     /// Time for which the election timer ran, if it fires in this event. In [`Stream::unit`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timeout: Option<u64>,
+    /// Request that a client sends in this event, or that ends in it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub request: Option<Request>,
     /// New states of the servers that changed, by name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub after: BTreeMap<String, ServerState>,
@@ -180,6 +183,19 @@ pub enum Mark {
     Violation,
 }
 
+/// A single request of a client.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Request {
+    /// Number of the client, which sends no other request.
+    pub client: u64,
+    /// The request in a few words: `write x = 1`.
+    pub text: String,
+    /// The answer in a few words. `None` in the event in which the request is sent.
+    pub answer: Option<String>,
+    /// True if the request has succeeded.
+    pub is_done: bool,
+}
+
 /// A violated property.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Violation {
@@ -218,6 +234,9 @@ pub struct Message {
     pub label: String,
     /// Whole content, in the notation of traces.
     pub text: String,
+    /// True for an `AppendEntries` without entries.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_heartbeat: bool,
 }
 
 impl fmt::Display for Message {
@@ -371,8 +390,12 @@ pub struct Fault {
     pub to: Option<u64>,
     /// Description in one line.
     pub text: String,
+    /// One or two words for the card of its server, or for the link between its two servers.
+    pub tag: Option<String>,
+    /// Line of a scenario that ends the fault, if there is one.
+    pub repair: Option<String>,
     /// Names of the affected servers.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(default)]
     pub servers: Vec<String>,
     /// Links that carry no messages: sender and receiver.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -399,6 +422,16 @@ pub struct Detail {
     pub title: String,
     /// Lines.
     pub lines: Vec<String>,
+    /// True if the section is not folded at first.
+    #[serde(default)]
+    pub is_open: bool,
+}
+
+impl Detail {
+    /// Creates a section that is folded.
+    pub fn new(title: &str, lines: Vec<String>) -> Detail {
+        Detail { title: title.to_string(), lines, is_open: false }
+    }
 }
 
 impl Status {

@@ -5,15 +5,15 @@ mod server;
 
 use std::net::ToSocketAddrs;
 use std::path::Path;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use raftlab_checker::browse::{model, path};
 use raftlab_checker::search::INTERRUPTED;
 use raftlab_checker::trace::Trace;
 use raftlab_checker::{catalogue, gallery, memory};
-use raftlab_model::{RaftModel, Setup, label};
+use raftlab_model::{RaftModel, Setup};
 use raftlab_units::Failure;
-use stateright::Model;
 
 pub use self::server::{Explorer, Limits};
 use super::{Context, invalid};
@@ -47,7 +47,7 @@ pub(super) fn explore(args: &ExploreArgs, context: &Context) -> Result<(), Failu
     INTERRUPTED.store(true, Ordering::Relaxed);
     // A browser lets a page in the background ask for the status only once a minute.
     let (absence, bytes) = (Duration::from_secs(150), memory::sensible_limit().unwrap_or(u64::MAX));
-    explorer.serve(&model, Limits { time: Duration::MAX, bytes, absence });
+    explorer.serve(&model, Limits { time: Duration::MAX, bytes, absence }, &AtomicBool::new(false));
     Ok(())
 }
 
@@ -72,25 +72,4 @@ fn world(args: &ExploreArgs) -> Result<(RaftModel, String), Failure> {
         )
     })?;
     Ok((model, path))
-}
-
-/// Returns the Explorer's URL path for the steps in `labels`: for each step, its position among all possible ones.
-///
-/// # Errors
-///
-/// Returns the number of steps before the first one that is not possible.
-pub fn path(model: &RaftModel, labels: impl Iterator<Item = String>) -> Result<String, usize> {
-    let (mut world, mut places) = (model.initial(), vec!["/0".to_string()]);
-    for (step, wanted) in labels.enumerate() {
-        let mut possible = model.next_steps(&world).into_iter().enumerate();
-        let (place, (_, next)) = possible.find(|(_, (action, _))| label(action) == wanted).ok_or(step)?;
-        places.push(place.to_string());
-        world = next;
-    }
-    Ok(places.join("/"))
-}
-
-/// Returns the model of a world as the Explorer needs it.
-pub fn model(setup: Setup) -> RaftModel {
-    RaftModel::new(Setup { first_only: false, only_changes: true, ..setup })
 }

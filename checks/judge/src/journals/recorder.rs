@@ -22,7 +22,7 @@ pub struct Recorder(Arc<Mutex<Recorded>>);
 #[derive(Debug, Default)]
 struct Recorded {
     servers: BTreeMap<NodeId, Vec<Vec<Record>>>,
-    /// Number of inputs, plus the number of entries in them.
+    /// Number of inputs, plus the number of entries in them and in the logs with which cores start.
     size: u64,
 }
 
@@ -71,7 +71,7 @@ impl Observer for Incarnation {
     fn before_recovery(&mut self, config: &Config, durable: &Durable) {
         let (real_time, config) = (self.real.load(Ordering::Relaxed), CoreConfig::of(config));
         let start = CoreStart { real_time, config, durable: durable.clone(), outcome: None };
-        self.edit(0, |records| records.push(Record::CoreStart(start.into())));
+        self.edit(durable.log.entries().len(), |records| records.push(Record::CoreStart(start.into())));
     }
 
     fn before_step(&mut self, now: Time, input: &Input) {

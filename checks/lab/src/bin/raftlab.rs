@@ -5,7 +5,6 @@ use std::process::ExitCode;
 
 use raftlab_cli::console;
 use raftlab_lab::commands;
-use raftlab_lab::serve::job;
 use raftlab_live::processes::parent_death;
 use raftlab_units::exit;
 
@@ -15,9 +14,8 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 fn main() -> ExitCode {
     let arguments: Vec<OsString> = std::env::args_os().skip(1).collect();
     match arguments.first().and_then(|command| command.to_str()) {
-        // The program starts itself with these three, so that it needs no other binary.
+        // The program starts itself with these two, so that it needs no other binary.
         Some(parent_death::VERB) => parent_death::exec(&arguments),
-        Some(job::VERB) => job::main(),
         Some("server") => raftlab_server::program::main(renamed(arguments)),
         // These two have command lines of their own.
         Some("check") => raftlab_check::main(renamed(arguments)),

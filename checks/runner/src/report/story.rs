@@ -12,14 +12,14 @@ use raftlab_scenario::Fault;
 use raftlab_units::format::float;
 use raftlab_viewer::Verdict;
 use raftlab_viewer::stream::{
-    self, Badge, Curve, Detail, Event, Kind, Mark, ServerState, Status, Stream, Unit,
+    self, Badge, Curve, Detail, Event, Kind, Mark, Request, ServerState, Status, Stream, Unit,
 };
 
 use super::followed::{followed, results};
 use super::text::Section;
 use super::{Replay, Report};
 use crate::record::Change;
-use crate::record::fault_windows::FaultWindow;
+use crate::record::fault_windows::{FaultKind, FaultWindow};
 
 /// Maximum number of events. In a longer list, only elections, faults, truncations and requests stay.
 const EVENTS_MAX: usize = 2000;
@@ -99,7 +99,8 @@ fn events(report: &Report) -> Vec<Event> {
     let changes = record.changes.iter().enumerate().filter(|(_, change)| !change.is_start());
     let mut events: Vec<_> =
         changes.map(|(at, change)| (change.fault(), change_event(report, at, change))).collect();
-    let requests = report.analysis.requests.iter().flat_map(|(_, request)| request_events(report, request));
+    let requests =
+        report.analysis.requests.iter().flat_map(|(name, request)| request_events(report, name, request));
     let steps = replayed.iter().flat_map(|events| events.list.iter().cloned());
     events.extend(requests.chain(steps).map(|event| (None, event)));
     events.sort_by_key(|(_, event)| event.at);
@@ -155,8 +156,7 @@ fn shorten(events: &mut Vec<Event>) {
         let is_kept = places.next().is_some_and(|place| kept.contains(&place))
             || matches!(event.mark, Some(Mark::Election | Mark::Fault | Mark::Violation))
             || matches!(event.kind, Kind::Truncate | Kind::Role | Kind::Crash | Kind::Restart | Kind::Fault)
-            // A request of the scenario, and not of the load.
-            || (event.kind == Kind::Client && event.server.is_none());
+            || event.request.is_some();
         if is_kept {
             event.after = std::mem::take(&mut changed);
             event.sent.clear();
@@ -205,7 +205,7 @@ fn change_event(report: &Report, index: usize, change: &Change) -> Event {
 }
 
 /// Returns the events of a client's request: its start, and its end if it ended.
-fn request_events(report: &Report, request: &Operation) -> Vec<Event> {
+fn request_events(report: &Report, name: &str, request: &Operation) -> Vec<Event> {
     let key = &request.key;
     let asks = match &request.action {
         Action::Put(value) => format!("write {key} = {value}"),
@@ -213,21 +213,35 @@ fn request_events(report: &Report, request: &Operation) -> Vec<Event> {
         Action::Delete => format!("delete {key}"),
         Action::Cas { .. } => format!("compare-and-swap {key}"),
     };
-    let mut events = vec![event(request.start_us, Kind::Client, None, format!("client: {asks}"))];
+    let to = report.record.setup.requests().find(|line| line.name == name).and_then(|line| line.to);
+    let text = to.map_or(asks.clone(), |server| format!("{asks} through {server}"));
+    let client_event = |at, label, answer: Option<String>| Event {
+        request: Some(Request {
+            client: request.client,
+            text: text.clone(),
+            is_done: answer.is_some() && request.is_done(),
+            answer,
+        }),
+        ..event(at, Kind::Client, None, label)
+    };
+    let mut events = vec![client_event(request.start_us, format!("client: {asks}"), None)];
     if let Some(end) = request.end_us.or(request.gave_up_us) {
-        let outcome = match &request.outcome {
-            Outcome::Done => "done".to_string(),
+        let answer = match &request.outcome {
             Outcome::Read(Some(value)) => format!("{key} is {value}"),
             Outcome::Read(None) => format!("{key} has no value"),
-            Outcome::Unknown => "no answer, so the outcome is unknown".to_string(),
-            Outcome::Failed => {
-                request.reason.as_ref().map_or("failed".to_string(), |reason| format!("failed: {reason}"))
-            }
             other => format!("{other:?}").to_lowercase(),
         };
+        let label = match (&request.outcome, &request.reason) {
+            (Outcome::Unknown, _) => format!("client: {asks}: no answer, so the outcome is unknown"),
+            (Outcome::Failed, Some(reason)) => format!("client: {asks}: failed: {reason}"),
+            _ => format!("client: {asks}: {answer}"),
+        };
         let violation = stale_read(report, request);
-        let answer = event(end, Kind::Client, None, format!("client: {asks}: {outcome}"));
-        events.push(Event { mark: violation.as_ref().map(|_| Mark::Violation), violation, ..answer });
+        events.push(Event {
+            mark: violation.as_ref().map(|_| Mark::Violation),
+            violation,
+            ..client_event(end, label, Some(answer))
+        });
     }
     events
 }
@@ -275,14 +289,34 @@ fn fault(Report { record, .. }: &Report, window: &FaultWindow) -> stream::Fault 
     let servers = change
         .server
         .map_or_else(|| change.fault().map_or(Vec::new(), Fault::servers), |server| vec![server]);
+    let repair = match kind {
+        FaultKind::Down => change.fault().map(|_| Fault::Start(change.server)),
+        FaultKind::Pause => None,
+        FaultKind::Link | FaultKind::Disk | FaultKind::Clock => Some(Fault::Heal),
+    };
     stream::Fault {
         kind: kind.to_string(),
         from: record.since_start(span.from_us),
         to: (span.until_us < record.end_us).then(|| record.since_start(span.until_us)),
         text: change.to_string(),
+        tag: change.fault().and_then(tag),
+        repair: repair.map(|repair| repair.to_string()),
         cut: window.cut_links(record),
         servers: servers.iter().map(ToString::to_string).collect(),
     }
+}
+
+/// Returns one or two words about a fault. Crashes, pauses and partitions have none: they look different already.
+fn tag(fault: &Fault) -> Option<String> {
+    Some(match fault {
+        Fault::Isolate(_) => "isolated".into(),
+        Fault::Disk { fault, .. } => if fault.stall { "disk stalled" } else { "slow disk" }.into(),
+        Fault::Skew { percent, .. } => format!("clock {percent}%"),
+        Fault::Link { fault, .. } if fault.drop > 0.0 => format!("loses {:.0}%", fault.drop * 100.0),
+        Fault::Link { fault, .. } if fault.duplicate > 0.0 => "duplicates".into(),
+        Fault::Link { fault, .. } => format!("delay {:.0}ms", fault.delay_ms + fault.jitter_ms),
+        _ => return None,
+    })
 }
 
 /// Marks crashed servers as down in the states that the events show, until they restart.
@@ -365,16 +399,15 @@ fn curves(Report { record, .. }: &Report) -> Vec<Curve> {
 fn details(report: &Report) -> Vec<Detail> {
     let text = report.text();
     let more = text.lines().nth(LINES_MAX).map(|_| "… `raftlab report` prints the rest");
-    let details = [
-        ("Measurements", report.section(Section::Measurements)),
-        ("Checks of this run", report.section(Section::Checks)),
-        (
-            "Replay of the servers' journals",
-            report.replay.as_ref().map_or(Vec::new(), |replay| replay.details.clone()),
-        ),
-        ("Evidence", text.lines().take(LINES_MAX).chain(more).map(String::from).collect()),
-        ("Repeat it", vec![report.record.setup.rerun()]),
+    let replay = report.replay.as_ref().map_or(Vec::new(), |replay| replay.details.clone());
+    let mut details = vec![
+        // A run that has measurements is about them.
+        Detail { is_open: true, ..Detail::new("Measurements", report.section(Section::Measurements)) },
+        Detail::new("Checks of this run", report.section(Section::Checks)),
+        Detail::new("Replay of the servers' journals", replay),
+        Detail::new("Evidence", text.lines().take(LINES_MAX).chain(more).map(String::from).collect()),
+        Detail::new("Repeat it", vec![report.record.setup.rerun()]),
     ];
-    let detail = |(title, lines): (&str, Vec<String>)| Detail { title: title.to_string(), lines };
-    details.into_iter().filter(|(_, lines)| !lines.is_empty()).map(detail).collect()
+    details.retain(|detail| !detail.lines.is_empty());
+    details
 }

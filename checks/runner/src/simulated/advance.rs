@@ -1,6 +1,7 @@
 //! What happens while virtual time passes: clients receive responses, servers are sampled, and events are recorded.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 
 use raftlab_core::{NodeId, Time};
 use raftlab_judge::journals::Recorder;
@@ -11,6 +12,7 @@ use raftlab_node::peers::server_name;
 use raftlab_observe::EventLine;
 use raftlab_sim::{ClientId, ClientResponse, FinishedRequest, World};
 
+use super::Limits;
 use super::clients::Crew;
 use super::spec::Settings;
 use super::workers::{outcome, reason};
@@ -32,8 +34,8 @@ pub struct Inner {
     pub sample_at: u64,
     /// Number of times that the world was stopped to look at it. That takes time even if it has no events.
     pub stops: u64,
-    /// Maximum number of stops and events together.
-    pub steps_max: u64,
+    /// Limits. Each stop counts as a step.
+    pub limits: Limits,
     /// Inputs of all cores.
     pub recorder: Recorder,
     /// Settings at the start.
@@ -43,7 +45,10 @@ pub struct Inner {
 impl Inner {
     /// Returns whether the simulation has reached its limit.
     pub fn is_exhausted(&self) -> bool {
-        self.stops + self.world.events() >= self.steps_max || self.recorder.size() > self.settings.inputs_max
+        let (Limits { steps_max, cancel }, size) = (&self.limits, self.recorder.size());
+        size.max(self.stops + self.world.work()) >= *steps_max
+            || size > self.settings.inputs_max
+            || cancel.load(Ordering::Relaxed)
     }
 
     /// Ends the current load at once, if there is one.

@@ -72,10 +72,10 @@ fn failure(error: &Error, plan: &Plan) -> Failure {
     }
 }
 
-fn planned<'a>(model: &'a RaftModel, plan: &Plan) -> Explorer<'a, RaftModel> {
+fn planned<'a>(model: &'a RaftModel, plan: &'a Plan) -> Explorer<'a, RaftModel> {
     let symmetry = !plan.without_symmetry && is_symmetric(model);
     let asked = explore(model).threads(plan.threads.max(1)).mode(plan.mode);
-    let asked = asked.symmetry(symmetry).interrupt(&INTERRUPTED);
+    let asked = asked.symmetry(symmetry).interrupt(plan.interrupt.as_deref().unwrap_or(&INTERRUPTED));
     let asked = plan.max_states.into_iter().fold(asked, Explorer::max_states);
     let asked = plan.max_depth.into_iter().fold(asked, Explorer::max_depth);
     let asked = plan.timeout.into_iter().fold(asked, Explorer::timeout);

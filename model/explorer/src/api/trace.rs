@@ -90,6 +90,7 @@ impl<S: System + ?Sized> Replay<'_, S> {
             kind,
             term: 0,
             text,
+            is_heartbeat: false,
         };
         self.sent += 1;
         self.flights.push((id, envelope));

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use raftlab_core::{Message, NodeId, Span};
+use raftlab_core::{Body, Message, NodeId, Span};
 use raftlab_node::amnesia::Claims;
 use raftlab_node::chaos::{Delivery, FaultCounters};
 use raftlab_node::traffic::Kind;
@@ -14,6 +14,11 @@ use super::{Scheduled, World};
 impl World {
     /// Sends a message, subject to the faults of the sender's link.
     pub(super) fn send(&mut self, from: NodeId, to: NodeId, message: &Message) {
+        self.payload += match &message.body {
+            Body::AppendEntries { entries, .. } => entries.len() as u64,
+            Body::InstallSnapshot { data, .. } => data.len() as u64 / 1024,
+            _ => 0,
+        };
         let claims = self.claims(from, to);
         let Some(server) = self.servers.get(&from) else { return };
         let header = server.traffic.next(to, claims, self.now.0);

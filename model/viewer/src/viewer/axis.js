@@ -16,11 +16,13 @@ export function axis(from, to, width, unit) {
   };
 }
 
+// Rounds up to 1, 2 or 5 times a power of ten.
+export const roundUp = (value) => [1, 2, 5, 10].map((factor) => factor * 10 ** Math.floor(Math.log10(value))).find((round) => round >= value);
+
 // Returns round times at equal distances.
 export function evenTimes({ from, to, x, unit }) {
   const smallest = (unit === "us" ? 64 : 34) / (x(from + 1) - x(from));
-  const power = 10 ** Math.floor(Math.log10(smallest));
-  const step = Math.max(1, [1, 2, 5, 10].map((factor) => factor * power).find((size) => size >= smallest));
+  const step = Math.max(1, roundUp(smallest));
   const times = [];
   for (let time = Math.ceil(from / step) * step; time <= to; time += step) times.push(time);
   return times;

@@ -1,6 +1,6 @@
 // Charts of measurements, above each other on one time axis.
 
-import { evenTimes, ticks } from "./axis.js";
+import { evenTimes, roundUp, ticks } from "./axis.js";
 import { html, svg } from "./dom.js";
 
 const CAPTION = 20;
@@ -32,7 +32,7 @@ export class Curves {
   chart(title, curves) {
     const { axis } = this;
     const values = curves.flatMap((curve) => curve.points.map(([, value]) => value)).filter((value) => value !== null);
-    const most = round(values.reduce((most, value) => Math.max(most, value), 0) || 1);
+    const most = roundUp(values.reduce((most, value) => Math.max(most, value), 0) || 1);
     const y = (value) => CAPTION + (1 - value / most) * (HEIGHT - CAPTION - 8);
     const head = svg("g", { class: "rv-playhead" }, svg("line", { y1: CAPTION, y2: HEIGHT }));
     this.heads.push(head);
@@ -69,12 +69,6 @@ function line(points, axis, y) {
   }
   end();
   return path;
-}
-
-// Rounds up to 1, 2 or 5 times a power of ten.
-function round(value) {
-  const power = 10 ** Math.floor(Math.log10(value));
-  return [1, 2, 5, 10].find((factor) => factor * power >= value) * power;
 }
 
 function short(value) {

@@ -53,6 +53,10 @@ export function clip(text, width, size, weight = 400) {
   return short ? short + "…" : "";
 }
 
+// Returns the definition of an arrowhead of this size. It has the color of its line.
+export const arrowhead = (id, size) => svg("defs", {},
+  svg("marker", { id, viewBox: "0 0 8 8", refX: 7, refY: 4, markerWidth: size, markerHeight: size, orient: "auto" }, svg("path", { d: "M0 0l8 4-8 4z", fill: "context-stroke" })));
+
 // Shapes of 16 × 16 pixels, so that no font has to contain them.
 const ICONS = {
   play: "M4 2l10 6-10 6z",

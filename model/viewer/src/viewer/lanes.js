@@ -1,9 +1,9 @@
 // Lanes: one per server over time, with messages between them and faults as bands. Real time is stretched where much happens.
 
 import { axis, evenTimes, nearTimes, ticks } from "./axis.js";
-import { clip, html, svg, textWidth } from "./dom.js";
+import { arrowhead, clip, html, svg, textWidth } from "./dom.js";
 import { family } from "./stage.js";
-import { news, timeText } from "./words.js";
+import { messageText, news, timeText } from "./words.js";
 
 // Heights of two rows in pixels: for the times of the axis, and for the present time.
 const AXIS = 18;
@@ -39,21 +39,6 @@ function isCrossed(arrows, left, right, y) {
 function clearPlace(arrows, width, left, right, y) {
   for (let x = left; x + width <= right; x += 4) if (!isCrossed(arrows, x, x + width, y)) return x;
   return undefined;
-}
-
-// Returns the requests of clients: their text, the answer in one or two words, the moments of both, and whether the
-// answer is wrong. The server of such an event is not known.
-function requests({ events }) {
-  const all = [];
-  events.forEach(({ kind, server, label, violation }, at) => {
-    if (kind !== "client" || server) return;
-    const open = all.find((request) => !request.answer && label.startsWith(`${request.label}: `));
-    if (!open) return void all.push({ label, text: label.replace("client: ", ""), from: at + 1 });
-    open.answer = label.slice(open.label.length + 2).replace(/^no answer.*/, "unknown").replace(/^failed.*/, "failed");
-    open.to = at + 1;
-    open.isWrong = Boolean(violation);
-  });
-  return all;
 }
 
 export class Lanes {
@@ -136,7 +121,6 @@ export class Lanes {
     this.range.textContent = isWhole ? (unit === "us" ? "Busy moments are stretched." : "") : `${timeText(Math.round(times.from), unit)} to ${timeText(Math.round(times.to), unit)}`;
     for (const [name, value] of [["width", width], ["height", height], ["viewBox", `0 0 ${width} ${height}`]]) this.picture.setAttribute(name, value);
     this.ys = new Map(timeline.servers.map((name, at) => [name, TOP + at * LANE + LANE / 2 + 2]));
-    const marker = svg("marker", { id: "rv-tip", viewBox: "0 0 8 8", refX: 7, refY: 4, markerWidth: 6, markerHeight: 6, orient: "auto" }, svg("path", { d: "M0 0l8 4-8 4z", fill: "context-stroke" }));
     this.head = svg("g", { class: "rv-playhead" }, svg("line", { y1: TOP, y2: height }), this.plate = svg("rect", { y: AXIS, height: 18, rx: 4 }), this.now = svg("text", { y: AXIS + 13, "text-anchor": "middle" }));
     const [first, last] = [timeline.momentAt(from), timeline.momentAt(to)];
     // Distance between the first and the last shown event, in pixels.
@@ -154,7 +138,7 @@ export class Lanes {
     if (rows) names.push(svg("text", { class: "rv-tick", x: 0, y: clients + 17 }, "clients"));
     const stretched = { ...this.axis, x: (time) => this.axis.x(timeline.placeOf(time)), time: (x) => timeline.timeAt(this.axis.time(x)) };
     const grid = unit === "us" ? ticks(nearTimes(stretched), stretched, AXIS, height) : ticks(evenTimes(times), times, AXIS, height);
-    this.picture.replaceChildren(svg("defs", {}, marker), ...grid, ...names, frame, this.head);
+    this.picture.replaceChildren(arrowhead("rv-tip", 6), ...grid, ...names, frame, this.head);
     this.showRange(isWhole ? axis(times.from, timeline.end, width, unit) : times);
   }
 
@@ -164,7 +148,7 @@ export class Lanes {
     const names = [];
     const within = (place) => axis.x(Math.max(axis.from, Math.min(axis.to, place)));
     // Other events can have the same time as that of the fault.
-    const start = ({ from, text }) => timeline.places[timeline.events.findIndex((event) => event.at === from && event.label === text) + 1] || timeline.placeOf(from);
+    const start = ({ from, servers = [] }) => timeline.places[timeline.events.findIndex((event) => event.at === from && event.mark === "fault" && (!event.server || servers.includes(event.server))) + 1] || timeline.placeOf(from);
     const shown = timeline.faults.map((fault) => ({ ...fault, x1: within(start(fault)), x2: within(fault.to === undefined ? axis.to : timeline.placeOf(fault.to)) }));
     const bands = shown.filter(({ x1, x2 }) => x2 > axis.left && x1 < axis.right).flatMap((fault) => {
       const { x1, x2, servers = [], text } = fault;
@@ -243,11 +227,8 @@ export class Lanes {
   }
 
   messages(arrows) {
-    return arrows.map(({ message, ...ends }) => {
-      const title = `${message.kind} from ${message.from} to ${message.to}: ${message.text}`;
-      const reply = message.kind.endsWith("Reply") ? " rv-reply" : "";
-      return svg("line", { class: `rv-arrow ${family(message.kind)}${reply}`, ...ends, "marker-end": "url(#rv-tip)" }, svg("title", {}, title));
-    });
+    const title = (message) => svg("title", {}, messageText(message));
+    return arrows.map(({ message, ...ends }) => svg("line", { class: `rv-arrow ${family(message.kind)}`, ...ends, "marker-end": "url(#rv-tip)" }, title(message)));
   }
 
   // Returns whether an event has a dot. In real time, most are too close together.
@@ -260,7 +241,7 @@ export class Lanes {
     const { left, right } = this.axis;
     const ends = [];
     const parts = [];
-    for (const { text, answer, from, to, isWrong } of this.timeline.unit === "us" ? requests(this.timeline) : []) {
+    for (const { text, answer, from, to, violation } of this.timeline.requests.values()) {
       const [x1, x2] = [this.x(from), answer ? this.x(to) : right];
       if (x2 < left || x1 > right) continue;
       const words = `${clip(text, WORDS, 11, 700)}: ${clip(answer || "waiting", WORDS, 11, 700)}`;
@@ -270,7 +251,7 @@ export class Lanes {
       if (row >= REQUESTS) continue;
       ends[row] = Math.max(x2, x + width) + 8;
       const y = top + row * REQUEST;
-      parts.push(svg("g", { class: isWrong ? "rv-request rv-wrong" : "rv-request" }, svg("rect", { x: x1, y: y + 14, width: Math.max(3, x2 - x1), height: 3 }), svg("text", { class: "rv-news", x, y: y + 11 }, words)));
+      parts.push(svg("g", { class: violation ? "rv-request rv-wrong" : "rv-request" }, svg("rect", { x: x1, y: y + 14, width: Math.max(3, x2 - x1), height: 3 }), svg("text", { class: "rv-news", x, y: y + 11 }, words)));
     }
     return { parts, rows: ends.length };
   }

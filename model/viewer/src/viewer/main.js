@@ -16,11 +16,10 @@ import { MARKS, roleName } from "./words.js";
 // - `onLinkClick(from, to, event)`, `onMessageClick(message, event)`: make links and messages clickable
 // - `onSeek(moment, event)`: is called after each change of the moment
 // - `live`: true if more events follow; messages without an arrival are then still on their way
-// - `onMore()`: is called near the last event of playback, to `append` more; playback then never ends by itself
+// - `onMore()`: is called near the last event of playback, to `update` the stream; playback then never ends by itself
 // - `explain(event)`: returns elements that are shown after the description of an event
 // - `footer`: an element that is shown below the description of the event
-// - `isTall`: true for a higher stage
-// - `headline`, `keys`, `address`: set to false for no summary, no keys, or no `#at=` in the address
+// - `isEmbedded`: true if the page around the viewer has the headline and owns the address; the stage is higher then
 export function mount(element, stream, options = {}) {
   const timeline = new Timeline(stream, options.live);
   const caption = html("div", { class: "rv-caption", "aria-live": "polite" });
@@ -69,7 +68,7 @@ export function mount(element, stream, options = {}) {
     described = event;
     clearTimeout(remembered);
     // Browsers allow only a few changes of the address per second.
-    if (options.address !== false && !player.isPlaying) remembered = setTimeout(() => history.replaceState(null, "", `#at=${timeline.time(moment)}`), 200);
+    if (!options.isEmbedded && !player.isPlaying) remembered = setTimeout(() => history.replaceState(null, "", `#at=${timeline.time(moment)}`), 200);
     if (options.onSeek) options.onSeek(moment, timeline.event(moment));
   };
   const player = new Player(timeline, show, (part) => stage.travel(part), options.onMore);
@@ -78,7 +77,7 @@ export function mount(element, stream, options = {}) {
   const release = () => setTimeout(() => (player.isHeld = false), 50);
   const scene = html("div", { class: "rv-scene", onpointerdown: hold, onpointerup: release, onpointercancel: release, onpointerleave: release }, stage.element);
   const main = html("div", { class: "rv-main" }, html("div", { class: "rv-left" }, scene, player.element, legend(timeline), caption, panel, options.footer), events.element);
-  const root = html("div", { class: "rv" }, options.headline !== false && headline(stream), main, lanes.element, curves.element, details(stream), log(timeline));
+  const root = html("div", { class: "rv" }, !options.isEmbedded && headline(stream), main, lanes.element, curves.element, details(stream), log(timeline));
   element.replaceChildren(root);
 
   const resize = () => {
@@ -98,34 +97,25 @@ export function mount(element, stream, options = {}) {
   observer.observe(root);
   const key = (event) => player.key(event);
   const follow = () => seek(startOf(timeline));
-  if (options.keys !== false) document.addEventListener("keydown", key);
-  if (options.address !== false) addEventListener("hashchange", follow);
+  document.addEventListener("keydown", key);
+  if (!options.isEmbedded) addEventListener("hashchange", follow);
   resize();
   player.seek(options.live && !options.onMore ? timeline.last : startOf(timeline));
 
   return {
-    // Adds a list of events, or a part of a stream with `events`, `faults` and `curves`. Faults replace those with the
-    // same kind, start and text, so that their end can be added. If the viewer shows the last event, it moves on to the
-    // new last one.
-    append(part) {
-      const { events: more = [], faults = [], curves: points = [] } = Array.isArray(part) ? { events: part } : part;
-      const isAtEnd = player.moment === timeline.last;
-      timeline.add(more);
-      merge(timeline.faults, faults, ["kind", "from", "text"], (known, fault) => Object.assign(known, fault));
-      merge(timeline.curves, points, ["chart", "name"], (known, curve) => known.points.push(...curve.points));
+    // Replaces the stream by one that has the same events up to a moment. If the viewer shows the last of those, it moves
+    // on to the new last event.
+    update(next, moment) {
+      events.cut(moment);
+      for (const part of [player, stage, lanes, curves]) part.moment = Math.min(part.moment, moment);
+      const isAtEnd = player.moment === moment;
+      timeline.update(next, moment);
       player.extend();
       events.extend();
       // The stage is not drawn again, so that messages keep moving.
       if (stage.showsVoters !== timeline.members.size > 1) stage.resize(stage.width);
       lanes.resize(lanes.width);
       if (isAtEnd && !player.isPlaying && !options.onMore) player.seek(timeline.last);
-    },
-    // Removes all events after a moment, and all faults and curves, so that `append` can add others. Shows nothing new until
-    // then.
-    cut(moment) {
-      timeline.cut(moment);
-      events.cut(moment);
-      for (const part of [player, stage, lanes, curves]) part.moment = Math.min(part.moment, moment);
     },
     // Shows a moment: 0 is before the first event, and `length` is after the last.
     seek,
@@ -151,6 +141,10 @@ export function mount(element, stream, options = {}) {
     },
     // Returns the messages that are on their way, oldest first.
     get messages() { return timeline.inFlight(player.moment).map(({ message }) => message); },
+    // Returns the faults that last at the present moment.
+    get faults() { return timeline.faultsAt(player.moment); },
+    // Returns the requests that clients have sent up to the present moment.
+    get requests() { return [...timeline.requests.values()].filter(({ from }) => from <= player.moment); },
     // Returns the first event up to the present moment that violated a property, if there is one.
     get violation() { return timeline.events.slice(0, player.moment).find((event) => event.violation); },
     // Returns the states of all servers at the present moment, by name.
@@ -169,15 +163,6 @@ export function mount(element, stream, options = {}) {
       root.remove();
     },
   };
-}
-
-// Adds items to a list. An item with the same `keys` as one in the list updates that one instead.
-function merge(list, items, keys, update) {
-  for (const item of items) {
-    const known = list.find((other) => keys.every((key) => other[key] === item[key]));
-    if (known) update(known, item);
-    else list.push(item);
-  }
 }
 
 // Returns the moment to show first: that of the time in the address (`#at=12`), of the stream's `focus`, or of the last
@@ -246,7 +231,7 @@ function log(timeline) {
   return hasAny && html("details", { class: "rv-details", ontoggle: write }, html("summary", {}, "Every step in full"), text);
 }
 
-// Returns the checks and the evidence of a run. Only measurements are open: a run that has them is about them.
+// Returns the checks and the evidence of a run.
 function details(stream) {
-  return (stream.details || []).map(({ title, lines }) => html("details", { class: "rv-details", open: title === "Measurements" && "" }, html("summary", {}, title), html("pre", { tabindex: 0 }, lines.join("\n"))));
+  return (stream.details || []).map(({ title, lines, is_open: isOpen }) => html("details", { class: "rv-details", open: isOpen && "" }, html("summary", {}, title), html("pre", { tabindex: 0 }, lines.join("\n"))));
 }

@@ -1,7 +1,7 @@
 // The stage: servers in a circle, the links between them, and messages on their way.
 
-import { button, clip, svg, textWidth } from "./dom.js";
-import { contentText, deletedEntries, describe, lastIndex, roleName, voteText, votersText, written } from "./words.js";
+import { arrowhead, button, clip, svg, textWidth } from "./dom.js";
+import { contentText, deletedEntries, describe, lastIndex, messageText, roleName, voteText, votersText, written } from "./words.js";
 
 // Sizes of a server's card in pixels, for stages of three widths.
 const LARGE = { width: 240, height: 114, badge: 19, title: 18, text: 14, slot: 30, slotHeight: 29, pill: 13.5, isNarrow: false };
@@ -23,8 +23,7 @@ export class Stage {
     this.traces = svg("g", { class: "rv-traces", "aria-hidden": "true" });
     this.cards = svg("g", {});
     this.pills = svg("g", { class: "rv-pills" });
-    const marker = svg("marker", { id: "rv-head", viewBox: "0 0 8 8", refX: 7, refY: 4, markerWidth: 7, markerHeight: 7, orient: "auto-start-reverse" }, svg("path", { d: "M0 0l8 4-8 4z", fill: "context-stroke" }));
-    this.element = svg("svg", { class: "rv-stage", role: "group", "aria-label": "Servers and messages" }, svg("defs", {}, marker), this.links, this.traces, this.pills, this.cards);
+    this.element = svg("svg", { class: "rv-stage", role: "group", "aria-label": "Servers and messages" }, arrowhead("rv-head", 7), this.links, this.traces, this.pills, this.cards);
     this.groups = new Map(timeline.servers.map((name) => [name, this.server(name)]));
     this.cards.append(...this.groups.values());
     this.tags = new Map();
@@ -73,7 +72,7 @@ export class Stage {
   height(width, count, size) {
     if (count < 3) return size.height + (count === 1 ? 40 : 110);
     if (width < 620) return { 3: 270, 4: 280, 5: 390 }[count] || 460;
-    return ({ 3: 370, 4: 370, 5: 480 }[count] || 530) + (this.handlers.isTall ? 60 : 0);
+    return ({ 3: 370, 4: 370, 5: 480 }[count] || 530) + (this.handlers.isEmbedded ? 60 : 0);
   }
 
   // Draws a moment.
@@ -112,64 +111,60 @@ export class Stage {
     // A long log is not known in full.
     if (event && event.server === name && event.kind === "truncate") return "entries deleted";
     if (state.disk_stalled) return "disk stalled";
-    const own = faults.filter((fault) => (fault.servers || []).includes(name));
-    const tags = [...new Set(own.map(faultTag).filter(Boolean))];
+    const tags = [...new Set(faults.filter(({ tag, servers }) => tag && servers.length === 1 && servers[0] === name).map(({ tag }) => tag))];
     const all = tags.join(", ");
     return tags.length < 2 || textWidth(all, 11, 700) < this.size.width - 20 ? all : `${tags.at(-1)} +${tags.length - 1}`;
   }
 
   card(name, state, tag) {
-    const { width, height, badge, title, text } = this.size;
-    const { isNarrow } = this.size;
-    if (state.fields) return this.fieldCard(name, state.fields);
+    const { width, height, badge, title, text, isNarrow } = this.size;
     const center = { cx: badge + 10, cy: badge + 11 };
-    const left = center.cx + badge + 9;
-    const role = isNarrow && state.role === "pre-candidate" ? "Pre-vote" : roleName(state);
-    const parts = [
+    const frame = [
       svg("rect", { class: "rv-card", width, height, rx: 10 }),
       svg("circle", { class: "rv-badge", ...center, r: badge }),
-      this.timer(name, state, center, badge),
       svg("text", { class: "rv-name", x: center.cx, y: center.cy + title * 0.35, "font-size": title - 1, "text-anchor": "middle" }, name),
-      svg("text", { class: "rv-role", x: left, y: isNarrow ? 26 : center.cy - 2, "font-size": title }, clip(role, width - left - 4, title, 700)),
     ];
+    if (state.fields) return [...frame, ...this.fields(state.fields)];
+    const left = center.cx + badge + 9;
+    const role = isNarrow && state.role === "pre-candidate" ? "Pre-vote" : roleName(state);
+    const parts = [...frame, this.timer(name, state, center, badge), this.line(role, left, isNarrow ? 26 : center.cy - 2, title, "rv-role")];
     const facts = `term ${state.term} · ${voteText(state)}`;
-    const factsAt = isNarrow ? { x: 9, y: 50 } : { x: left, y: center.cy + text + 2 };
-    parts.push(svg("text", { class: "rv-facts", ...factsAt, "font-size": text }, clip(facts, width - factsAt.x - 4, text)));
+    parts.push(isNarrow ? this.line(facts, 9, 50, text) : this.line(facts, left, center.cy + text + 2, text));
     parts.push(...this.log(state, isNarrow ? 59 : 2 * badge + 28));
     if (this.showsVoters) {
       const whole = votersText(state.members);
       const size = textWidth(whole, text) < width - 16 ? text : text - 1.5;
       const voters = textWidth(whole, size) < width - 14 ? whole : whole.replace("voters ", "");
-      parts.push(svg("text", { class: "rv-facts", x: 10, y: height - 10, "font-size": size }, clip(voters, width - 14, size)));
+      parts.push(this.line(voters, 10, height - 10, size));
     }
     if (tag) {
       const size = textWidth(tag, 11, 700) + 14;
       // The tag can be wider than the card, but stays on the stage.
       const x = Math.max(width - size - 8, width / 2 + 4 - this.places.get(name).x);
-      const rect = svg("rect", { x, y: -9, width: size, height: 18, rx: 9 });
-      parts.push(svg("g", { class: "rv-tag" }, rect, svg("text", { x: x + size / 2, y: 4, "font-size": 11, "text-anchor": "middle" }, tag)));
+      parts.push(plate(tag, { x: x + size / 2, y: 0 }, size));
     }
-    return parts;
+    return parts.filter(Boolean);
   }
 
-  // Draws a server that does not run Raft. Short fields share a line if there are many. The panel shows those for which
+  // Draws a line of text on a card, as far as it fits.
+  line(content, x, y, size, className = "rv-facts") {
+    return svg("text", { class: className, x, y, "font-size": size }, clip(content, this.size.width - x - 4, size, className === "rv-role" ? 700 : 400));
+  }
+
+  // Draws the state of a server that does not run Raft. Short fields share a line if there are many. The panel shows those for which
   // there is still no room.
-  fieldCard(name, fields) {
+  fields(fields) {
     const { width, height, badge, title, text, isNarrow } = this.size;
     const [center, left] = [badge + 10, 2 * badge + 19];
-    const line = (content, x, y, size, className) => svg("text", { class: className, x, y, "font-size": size }, clip(content, width - x - 4, size));
     // A struct begins with its name.
     const [first, ...rest] = /: /.test(fields[0]) ? ["", ...fields] : fields;
     const above = first && !isNarrow ? 1 : 0;
     const room = Math.floor((height - 2 * badge - 14) / (text + 4));
     const below = shareLines(rest.slice(above), room, (content) => textWidth(content, text) < width - 14);
     return [
-      svg("rect", { class: "rv-card", width, height, rx: 10 }),
-      svg("circle", { class: "rv-badge", cx: center, cy: center + 1, r: badge }),
-      svg("text", { class: "rv-name", x: center, y: center + 1 + title * 0.35, "font-size": title - 1, "text-anchor": "middle" }, name),
-      first && line(first, left, isNarrow ? 26 : center - 1, title, "rv-role"),
-      first && !isNarrow && rest[0] && line(rest[0], left, center + text + 3, text, "rv-facts"),
-      ...below.map((field, at) => line(field, 10, 2 * badge + 26 + at * (text + 4), text, "rv-facts")),
+      first && this.line(first, left, isNarrow ? 26 : center - 1, title, "rv-role"),
+      first && !isNarrow && rest[0] && this.line(rest[0], left, center + text + 3, text),
+      ...below.map((field, at) => this.line(field, 10, 2 * badge + 26 + at * (text + 4), text)),
     ];
   }
 
@@ -268,8 +263,8 @@ export class Stage {
       const [a, b] = [this.places.get(from), this.places.get(to)];
       const ends = { x1: a.x, y1: a.y, x2: b.x, y2: b.y };
       const [there, back] = [cut.has(`${from} ${to}`), cut.has(`${to} ${from}`)];
-      const slow = faults.findLast(({ text, servers }) => text.startsWith("link ") && servers?.includes(from) && servers.includes(to));
-      const word = there && back ? "cut" : there ? `${from} ↛ ${to}` : back ? `${to} ↛ ${from}` : slow?.text.split(" ").slice(3).join(" ");
+      const slow = faults.findLast(({ tag, servers }) => tag && servers.includes(from) && servers.includes(to));
+      const word = there && back ? "cut" : there ? `${from} ↛ ${to}` : back ? `${to} ↛ ${from}` : slow?.tag;
       parts.push(svg("line", { class: `rv-link${there || back ? " rv-cut" : slow ? " rv-faulty" : ""}`, ...ends }));
       if (word) tags.push(this.linkTag(from, to, word));
       if (this.handlers.onLinkClick) {
@@ -287,9 +282,8 @@ export class Stage {
     const spot = free(this.path(from, to, 0), 0.5, { width, height }, [...cards, ...this.cuts]);
     // If the label does not fit, only the dotted line shows the fault.
     if (!spot) return null;
-    const { x, y } = spot;
-    this.cuts.push({ x, y, width, height });
-    return svg("g", { class: "rv-tag" }, svg("rect", { x: x - width / 2, y: y - 9, width, height: 18, rx: 9 }), svg("text", { x, y: y + 4, "font-size": 11, "text-anchor": "middle" }, word));
+    this.cuts.push({ ...spot, width, height });
+    return plate(word, spot, width);
   }
 
   // Returns the visible part of a link. Messages keep to its right side, at a distance of `aside` pixels.
@@ -305,8 +299,7 @@ export class Stage {
 
   // Draws the way of the message that has just arrived.
   drawArrival(moment) {
-    const event = this.timeline.event(moment);
-    const message = event && this.timeline.messages.get(event.delivered);
+    const message = this.timeline.messages.get(this.timeline.event(moment)?.delivered);
     if (!message || (this.isPlaying && this.timeline.isRoutine(message)) || !this.places.has(message.from) || !this.places.has(message.to)) return this.traces.replaceChildren();
     const path = this.path(message.from, message.to, ASIDE);
     const [tail, head] = [path.at(0), path.at(1)];
@@ -321,8 +314,7 @@ export class Stage {
       return { x, y: y - tag / 2, width: this.size.width, height: this.size.height + tag };
     });
     taken.push(...this.cuts);
-    const event = this.timeline.event(moment);
-    const arrived = event && this.timeline.messages.get(event.delivered);
+    const arrived = this.timeline.messages.get(this.timeline.event(moment)?.delivered);
     const shown = this.timeline.inFlight(moment);
     if (arrived && !(this.isPlaying && this.timeline.unit === "us") && this.places.has(arrived.from) && this.places.has(arrived.to)) {
       shown.unshift({ message: arrived, fate: "arrived", progress: 0.5 });
@@ -351,9 +343,8 @@ export class Stage {
   pill(message, fate, { x, y }, { width, height }, hasLabel) {
     const isOpen = this.handlers.onMessageClick && fate !== "arrived";
     const click = isOpen ? button((event) => this.handlers.onMessageClick(message, event)) : {};
-    const title = `${message.kind} from ${message.from} to ${message.to}, term ${message.term}: ${message.text}${fate === "lost" ? " (never arrives)" : ""}`;
-    const reply = message.kind.endsWith("Reply") ? " rv-reply" : "";
-    return svg("g", { class: `rv-pill rv-${fate} ${family(message.kind)}${reply}${isOpen ? " rv-open" : ""}`, "data-message": message.id, transform: `translate(${x} ${y})`, ...click },
+    const title = `${messageText(message)}${fate === "lost" ? " (never arrives)" : ""}`;
+    return svg("g", { class: `rv-pill rv-${fate} ${family(message.kind)}${isOpen ? " rv-open" : ""}`, "data-message": message.id, transform: `translate(${x} ${y})`, ...click },
       svg("title", {}, title),
       svg("rect", { x: -width / 2, y: -height / 2, width, height, rx: height / 2 }),
       hasLabel && svg("text", { y: this.size.pill * 0.35, "font-size": this.size.pill, "text-anchor": "middle" }, message.label));
@@ -393,21 +384,18 @@ function shareLines(fields, room, fits) {
   return lines.slice(0, room);
 }
 
-// Returns a few words about a fault for the edge of a server's card. Crashes, pauses and links look different already.
-function faultTag({ kind, text }) {
-  const [verb, , value] = text.split(" ");
-  if (["crash", "down", "pause"].includes(kind)) return null;
-  const known = { isolate: "isolated", "slow-disk": "slow disk", "stall-disk": "disk stalled", skew: `clock ${value}`, link: null, partition: null };
-  return verb in known ? known[verb] : kind;
+// Returns a few words on a colored plate, with its middle at a point.
+function plate(words, { x, y }, width) {
+  return svg("g", { class: "rv-tag" }, svg("rect", { x: x - width / 2, y: y - 9, width, height: 18, rx: 9 }), svg("text", { x, y: y + 4, "font-size": 11, "text-anchor": "middle" }, words));
 }
 
 // Distance between a message and the middle of its link.
 const ASIDE = 13;
 
-// Returns the class that colors a kind of message.
+// Returns the classes that color a kind of message.
 export function family(kind) {
-  if (/Vote/.test(kind)) return "rv-vote";
-  return /Append|Snapshot/.test(kind) ? "rv-append" : "rv-other";
+  const topic = /Vote/.test(kind) ? "rv-vote" : /Append|Snapshot/.test(kind) ? "rv-append" : "rv-other";
+  return kind.endsWith("Reply") ? `${topic} rv-reply` : topic;
 }
 
 // Returns the place on a path that is nearest to `wanted` and overlaps nothing, or `null` if there is none.

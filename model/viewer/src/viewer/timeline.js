@@ -42,9 +42,7 @@ function committed(known, states = {}) {
 
 // Returns whether an event must be read even if it changes no server: a client's request or its result, or a change that
 // the leader refuses. Other servers refuse every change, so that is no news.
-function isRequest({ kind, server }) {
-  return kind === "refusal" || (kind === "client" && !server);
-}
+const isRequest = ({ kind, request }) => kind === "refusal" || Boolean(request);
 
 export class Timeline {
   // With `live`, a message without an arrival is still on its way. Otherwise, it never arrives.
@@ -53,25 +51,39 @@ export class Timeline {
     this.live = live;
     this.servers = stream.servers;
     this.unit = stream.unit || "step";
-    this.events = [];
-    this.states = [stream.initial];
-    // Highest index that any server knows to be committed, for each term, at each moment.
-    this.committed = [committed({}, stream.initial)];
     // Time at which each moment is shown, in milliseconds since the start of playback.
     this.film = [0];
-    this.messages = new Map();
-    this.faults = [...(stream.faults || [])];
-    this.curves = [...(stream.curves || [])];
     // Configurations in use. With more than one, the stage shows them.
     this.members = new Set(Object.values(stream.initial).map((state) => state.members).filter(Boolean));
-    // Times at which each server's election timer was restarted, or fired.
-    this.timers = new Map(stream.servers.map((name) => [name, [{ at: 0 }]]));
-    for (const message of stream.in_flight || []) this.send(message, 0);
     // Number of events before the first fault, or else the first request of a client. They only prepare the story.
     const find = (isFirst) => stream.events.findIndex(isFirst) + 1;
-    const first = find((event) => event.mark === "fault") || find((event) => event.kind === "client" && !event.server);
+    const first = find((event) => event.mark === "fault") || find((event) => event.request);
     this.prelude = this.unit === "step" ? 0 : Math.max(0, first - 1);
-    this.add(stream.events);
+    this.update(stream, 0);
+  }
+
+  // Takes the faults and curves of a stream, and its events after a moment. The events up to that moment stay.
+  update({ events, faults = [], curves = [] }, moment) {
+    [this.faults, this.curves] = [faults, curves];
+    const kept = moment === this.events?.length ? [] : this.rewind(moment);
+    this.add([...kept, ...events.slice(moment)]);
+  }
+
+  // Goes back to the start. Returns the events up to a moment; only their film stays.
+  rewind(moment) {
+    const { initial, servers, in_flight: inFlight = [] } = this.stream;
+    const kept = this.events?.slice(0, moment) || [];
+    this.film.length = moment + 1;
+    this.events = [];
+    this.states = [initial];
+    // Highest index that any server knows to be committed, for each term, at each moment.
+    this.committed = [committed({}, initial)];
+    // Times at which each server's election timer was restarted, or fired.
+    this.timers = new Map(servers.map((name) => [name, [{ at: 0 }]]));
+    // Messages by their numbers, and requests by their clients.
+    [this.messages, this.requests] = [new Map(), new Map()];
+    for (const message of inFlight) this.send(message, 0);
+    return kept;
   }
 
   add(events) {
@@ -83,6 +95,7 @@ export class Timeline {
       if ((!event.mark || event.mark === "commit") && this.deletes(moment)) event.mark = "deletion";
       for (const state of Object.values(event.after || {})) if (state.members) this.members.add(state.members);
       this.addTimer(event, moment);
+      if (event.request) this.addRequest(event, moment);
       const arrived = this.messages.get(event.delivered);
       if (arrived) arrived.arrivals.push(moment);
       const lost = this.messages.get(event.dropped);
@@ -95,21 +108,6 @@ export class Timeline {
     while (this.film.length <= this.last) this.film.push(this.film[this.film.length - 1] + this.lasting(this.film.length));
   }
 
-  // Removes all events after a moment, and all faults and curves.
-  cut(moment) {
-    this.faults = [];
-    this.curves = [];
-    if (moment === this.last) return;
-    const kept = this.events.slice(0, moment);
-    this.events = [];
-    this.states.length = this.committed.length = 1;
-    this.film.length = moment + 1;
-    this.messages.clear();
-    this.timers.forEach((list) => (list.length = 1));
-    for (const message of this.stream.in_flight || []) this.send(message, 0);
-    this.add(kept);
-  }
-
   // Returns new states of servers. If only the newest log entries are known, an older one that a client wrote by name
   // stays: once committed, it cannot be deleted.
   withNamed(after = {}) {
@@ -120,6 +118,12 @@ export class Timeline {
       return [name, named ? { ...state, log: [{ ...named, durable: true }, ...state.log] } : state];
     };
     return Object.fromEntries(Object.entries(after).map(complete));
+  }
+
+  // Records that a client sends a request, or gets its answer. `from` and `to` are the moments of both.
+  addRequest({ request: { client, text, answer, is_done: isDone }, label, violation }, moment) {
+    const sent = this.requests.get(client) || { text, from: moment };
+    this.requests.set(client, answer ? { ...sent, to: moment, answer, isDone, label, violation } : sent);
   }
 
   // Records what an event means for the election timer: messages from the leader and granted votes restart it.
@@ -309,9 +313,9 @@ export class Timeline {
   }
 
   // Returns whether a message belongs to a steady flow: heartbeats and their replies, or writes under load.
-  isRoutine({ kind, label, arrivals, sent }) {
+  isRoutine({ kind, is_heartbeat: isHeartbeat, arrivals, sent }) {
     if (this.unit === "step" || !/^Append/.test(kind)) return false;
-    return label === "heartbeat" || this.isBusy(this.time(sent)) || (arrivals.length > 0 && arrivals.every((arrival) => this.isQuiet(arrival)));
+    return isHeartbeat || this.isBusy(this.time(sent)) || (arrivals.length > 0 && arrivals.every((arrival) => this.isQuiet(arrival)));
   }
 
   // Returns the states of all servers at a moment. Servers that a fault pauses have the status `paused`.

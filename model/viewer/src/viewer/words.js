@@ -27,6 +27,9 @@ export function timeText(at, unit) {
   return unit === "us" ? `${(at / 1e6).toFixed(at % 1e6 ? 3 : 0)} s` : `step ${at}`;
 }
 
+// Describes a message in full.
+export const messageText = ({ kind, from, to, term, text }) => `${kind} from ${from} to ${to}, term ${term}: ${text}`;
+
 // Maximum number of characters of a value that are shown.
 const VALUE_MAX = 32;
 

@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use raftlab_checker::browse;
 use raftlab_checker::story::Story;
 use raftlab_explorer::{Limit, Progress, explore};
 use raftlab_model::{Property, RaftModel, label};
@@ -84,8 +85,8 @@ impl Explorer {
         self.address
     }
 
-    /// Answers requests until the process ends.
-    pub fn serve(&self, model: &RaftModel, limits: Limits) {
+    /// Answers requests until `stop` is set. Without requests, it notices that after [`Limits::absence`].
+    pub fn serve(&self, model: &RaftModel, limits: Limits, stop: &AtomicBool) {
         let properties = model.setup().judged().map(|property| (Expectation::Always, property.name, None));
         let status = Status {
             model: model.setup().bounds.to_string(),
@@ -95,7 +96,11 @@ impl Explorer {
         let (status, is_closed) = (&Mutex::new(status), &AtomicBool::new(false));
         std::thread::scope(|scope| {
             while let Ok(request) = self.server.recv_timeout(limits.absence) {
-                is_closed.store(request.is_none(), Ordering::Relaxed);
+                let stops = stop.load(Ordering::Relaxed);
+                is_closed.store(stops || request.is_none(), Ordering::Relaxed);
+                if stops {
+                    break;
+                }
                 let Some(request) = request else { continue };
                 let (code, body) = match (request.method(), request.url()) {
                     _ if self.is_foreign(&request) => {
@@ -137,22 +142,16 @@ impl Explorer {
     }
 }
 
-/// Returns the steps that are possible after a [path](super::path), or `None` if the path is not possible.
+/// Returns the steps that are possible after a [path](browse::path), or `None` if the path is not possible.
 fn steps(model: &RaftModel, path: &str, properties: &Value) -> Option<Value> {
-    let mut story = Story::at(model, model.initial());
+    let story = browse::follow(model, path)?;
     let option = |place: usize, story: &Story| {
         let mut safety = Property::all().filter(|property| !property.is_liveness());
         let svg = draw::svg(&story.stream("", safety.find(|property| story.violation(property).is_some())));
         json!({"actionIndex": place, "state": format!("{:#?}", story.last()), "svg": svg, "properties": properties})
     };
-    let mut places = path.split('/').filter(|place| !place.is_empty());
-    // The first number is that of the initial state.
-    if places.next().is_none() {
+    if path.split('/').all(str::is_empty) {
         return Some(json!([option(0, &story)]));
-    }
-    for place in places {
-        let (action, _) = model.next_steps(story.last()).into_iter().nth(place.parse().ok()?)?;
-        story.push(model, action)?;
     }
     let steps = model.next_steps(story.last()).into_iter().enumerate().map(|(place, (action, _))| {
         let mut next = story.clone();
@@ -183,7 +182,7 @@ fn search(model: &RaftModel, limits: Limits, is_closed: &AtomicBool, status: &Mu
     };
     for (_, name, path) in &mut status.properties {
         let Some(violation) = report.discovery(name) else { continue };
-        let found = super::path(model, violation.path.iter().map(label));
+        let found = browse::path(model, violation.path.iter().map(label));
         *path = found.ok().map(|found| found.trim_start_matches('/').to_string());
     }
     let is_violated = report.violations().next().is_some();

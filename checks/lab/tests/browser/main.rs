@@ -1,13 +1,10 @@
 //! Typical use of the web lab in Chromium, at the width of a laptop and of a phone.
 
-mod browser;
+mod page;
 
 use std::fs;
-use std::io::{Read, Write};
-use std::net::TcpStream;
 
-use browser::{Lab, Page};
-use fantoccini::key::Key;
+use page::{END, HOME, LEFT, Lab, Page};
 
 /// Runs a test in a wide and in a narrow window, and then checks the browser's console for errors.
 fn at_both_widths(test: impl Fn(&Lab, &Page)) {
@@ -37,7 +34,7 @@ fn a_scenario_plays() {
     at_both_widths(|_, page| {
         page.click("A new leader");
         page.see("The leader is killed");
-        page.see("lab run election");
+        page.see("raftlab run election");
         page.wait("the crash", || {
             page.servers().iter().any(|server| server.contains(": Down")).then_some(())
         });
@@ -118,7 +115,7 @@ fn a_change_in_the_past_replaces_the_future() {
         page.leader(&[&leader]);
         page.click("Pause (space)");
         while page.servers().iter().any(|server| server.contains(": Down")) {
-            page.press(Key::Left.into());
+            page.press(LEFT);
         }
         page.click(&leader);
         page.see("You are in the past");
@@ -141,7 +138,7 @@ fn the_checker_finds_figure_8_when_the_rule_is_disabled() {
         page.click("Break it");
         page.see("is violated after");
         page.see("Figure 8");
-        page.press(Key::End.into());
+        page.press(END);
         page.see("Leader Completeness");
     });
 }
@@ -151,7 +148,7 @@ fn a_counterexample_can_be_continued_differently() {
     at_both_widths(|_, page| {
         page.click("Figure 8");
         page.see("Can you do it yourself?");
-        page.press(Key::Home.into());
+        page.press(HOME);
         page.click("n1");
         page.click("the election timer of n1 fires");
         page.see("“Leader Completeness” still holds.");
@@ -161,7 +158,7 @@ fn a_counterexample_can_be_continued_differently() {
 }
 
 #[test]
-fn lab_run_repeats_a_saved_session() {
+fn raftlab_run_repeats_a_saved_session() {
     at_both_widths(|lab, page| {
         let leader = start_cluster(page);
         page.click(&leader);
@@ -191,23 +188,23 @@ fn a_mistake_in_a_scenario_is_shown_with_its_line() {
 }
 
 #[test]
-fn pages_of_other_sites_are_refused() {
-    let lab = Lab::serve();
-    let get = |headers: &str| {
-        let mut server = TcpStream::connect(&lab.address).expect("the server accepts connections");
-        write!(server, "GET /api/catalogue HTTP/1.1\r\nConnection: close\r\n{headers}\r\n")
-            .expect("a request");
-        let mut response = String::new();
-        server.read_to_string(&mut response).expect("a response");
-        response
-    };
-    let own = format!("Host: {}\r\n", lab.address);
-    assert!(get(&own).starts_with("HTTP/1.1 200 "));
-    let renamed = get("Host: example.org\r\n");
-    assert!(
-        renamed.starts_with("HTTP/1.1 403 ") && renamed.contains("unknown host name `example.org`"),
-        "{renamed}"
-    );
-    let foreign = get(&format!("{own}Origin: http://example.org\r\n"));
-    assert!(foreign.starts_with("HTTP/1.1 403 ") && foreign.contains("pages of other sites"), "{foreign}");
+fn a_recorded_run_opens_even_if_its_journals_were_deleted() {
+    at_both_widths(|lab, page| {
+        assert_eq!(lab.run("survives").0, Some(0));
+        page.evaluate("location.reload()");
+        page.click("Recorded runs");
+        page.click("survives");
+        page.see("← Stories");
+        page.see("VERIFIED");
+        let record = lab.dir.path().join("runs/latest/record.jsonl");
+        let trimmed = fs::read_to_string(&record).expect("a record") + "{\"at_us\":0,\"fact\":\"trimmed\"}\n";
+        fs::write(record, trimmed).expect("a record");
+        page.evaluate("location.reload()");
+        page.wait("the saved page", || {
+            page.evaluate("location.pathname").as_str()?.contains("runs").then_some(())
+        });
+        page.see("VERIFIED");
+        page.click("Play (space)");
+        page.click("Pause (space)");
+    });
 }

@@ -11,10 +11,11 @@ use raftlab_core::{Command, Names, NodeId, Snapshot};
 use raftlab_model::{Server, encode_state};
 
 /// Highest term in which a search can start. A snapshot has one byte for each term, and the search needs some more terms.
-pub const TERM_MAX: u64 = 240;
+const TERM_MAX: u64 = 240;
 
 /// Returns the servers with short names for their commands, such as `#1`, and with snapshots in the model's format.
-pub fn in_model_format(servers: &[Server]) -> Vec<Server> {
+/// Returns `None` if a term is too high for that.
+pub fn in_model_format(servers: &[Server]) -> Option<Vec<Server>> {
     let numbers = RefCell::default();
     let applied = servers.iter().map(|server| &server.ghosts.applied).max_by_key(|applied| applied.len());
     let commands = Translation { numbers: &numbers, snapshot: None };
@@ -26,7 +27,7 @@ pub fn in_model_format(servers: &[Server]) -> Vec<Server> {
         });
         server.renamed(Arc::new(server.raft.config().clone()), &Translation { numbers: &numbers, snapshot })
     };
-    servers.iter().map(translate).collect()
+    servers.iter().map(|server| (server.raft.term().0 <= TERM_MAX).then(|| translate(server))).collect()
 }
 
 /// Replacements for the commands and the snapshot of one server.

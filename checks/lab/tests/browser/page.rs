@@ -1,20 +1,21 @@
-//! A web lab of its own for each test, and a page in Chromium that shows it.
+//! A web lab of its own for each test, and a page in Chromium that shows it. The page is controlled through
+//! `chromedriver`, which speaks the W3C `WebDriver` protocol: JSON over HTTP.
 
-use std::io::{BufRead, BufReader};
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::TcpStream;
 use std::os::unix::fs::MetadataExt;
-use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use fantoccini::error::CmdError;
-use fantoccini::key::Key;
-use fantoccini::wd::WebDriverCompatibleCommand;
-use fantoccini::{Client, ClientBuilder, Locator};
-use hyper_util::client::legacy::connect::HttpConnector;
 use serde_json::{Value, json};
 use tempfile::TempDir;
-use tokio::runtime::{Builder, Runtime};
+
+/// Keys, as the protocol encodes them.
+pub const END: &str = "\u{e010}";
+pub const HOME: &str = "\u{e011}";
+pub const LEFT: &str = "\u{e012}";
+const SELECT_ALL: &str = "\u{e009}a\u{e000}";
 
 /// Timeout of each wait.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -56,11 +57,11 @@ impl Drop for Process {
     }
 }
 
-/// `lab serve` in a new directory.
+/// `raftlab serve` in a new directory.
 pub struct Lab {
     _server: Process,
     /// Address and port.
-    pub address: String,
+    address: String,
     /// Working directory, in which browsers save files, too.
     pub dir: TempDir,
 }
@@ -74,23 +75,22 @@ impl Lab {
         Lab { _server: server, address, dir }
     }
 
-    /// Returns the exit code and the output of `lab run FILE`.
+    /// Returns the exit code and the output of `raftlab run FILE`.
     pub fn run(&self, file: &str) -> (Option<i32>, String) {
-        let output = lab().args(["run", file]).current_dir(&self.dir).output().expect("`lab run` starts");
+        let output = lab().args(["run", file]).current_dir(&self.dir).output().expect("`raftlab run` starts");
         (output.status.code(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into())
     }
 }
 
-/// Returns the program in `RAFTLAB_LAB`, or the one that the workspace has built.
 fn lab() -> Command {
-    let built = || Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../target/debug/raftlab");
-    Command::new(std::env::var_os("RAFTLAB_LAB").map_or_else(built, PathBuf::from))
+    Command::new(env!("CARGO_BIN_EXE_raftlab"))
 }
 
 /// A page in a browser of its own.
 pub struct Page {
-    runtime: Runtime,
-    client: Client,
+    /// Port of the driver, and the path of the session there.
+    port: u16,
+    session: String,
     width: u64,
     _driver: Process,
     _profile: TempDir,
@@ -119,15 +119,36 @@ impl Page {
         });
         let (driver, port) =
             Process::start(Command::new("chromedriver").arg("--port=0"), "started successfully on port ");
-        let runtime = Builder::new_current_thread().enable_all().build().expect("a runtime");
-        let mut builder = ClientBuilder::new(HttpConnector::new());
-        builder.capabilities(capabilities.as_object().expect("an object").clone());
-        let url = format!("http://127.0.0.1:{}", port.trim_end_matches('.'));
-        let client = runtime.block_on(builder.connect(&url)).expect("Chromium starts");
-        let page = Page { runtime, client, width, _driver: driver, _profile: profile };
-        let home = format!("http://{}", lab.address);
-        page.runtime.block_on(page.client.goto(&home)).expect("the page opens");
+        let port = port.trim_end_matches('.').parse().expect("a port");
+        let mut page = Page { port, session: "/session".into(), width, _driver: driver, _profile: profile };
+        let started = page
+            .post("", &json!({ "capabilities": { "alwaysMatch": capabilities } }))
+            .expect("Chromium starts");
+        page.session = format!("/session/{}", started["sessionId"].as_str().expect("a session"));
+        page.post("/url", &json!({ "url": format!("http://{}", lab.address) })).expect("the page opens");
         page
+    }
+
+    /// Sends a command of the session to the driver, and returns its value or its error.
+    fn command(&self, method: &str, path: &str, body: &str) -> Result<Value, Value> {
+        let mut driver =
+            BufReader::new(TcpStream::connect(("127.0.0.1", self.port)).expect("the driver listens"));
+        let head = format!(
+            "{method} {}{path} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {}",
+            self.session,
+            body.len()
+        );
+        driver.get_mut().write_all(format!("{head}\r\n\r\n{body}").as_bytes()).expect("a request");
+        let head: Vec<_> =
+            driver.by_ref().lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
+        let length = |line: &String| line.to_lowercase().strip_prefix("content-length:")?.trim().parse().ok();
+        let body = driver.take(head.iter().find_map(length).expect("a length"));
+        let value = serde_json::from_reader::<_, Value>(body).expect("JSON")["value"].take();
+        if head[0].contains(" 200 ") { Ok(value) } else { Err(value) }
+    }
+
+    fn post(&self, path: &str, body: &Value) -> Result<Value, Value> {
+        self.command("POST", path, &body.to_string())
     }
 
     /// Waits until `get` returns something.
@@ -154,40 +175,39 @@ impl Page {
         let clickable = "self::a or self::button or self::summary or @role='button'";
         let label = format!("@aria-label='{name}' or starts-with(@aria-label, '{name}: ')");
         let text = format!("normalize-space()='{name}' or strong='{name}'");
-        self.on(&format!("//*[{clickable}][{label} or {text}]"), async |element| element.click().await);
+        self.on(&format!("//*[{clickable}][{label} or {text}]"), None);
         self.check_width();
     }
 
     /// Replaces the text of the field with this label.
     pub fn fill(&self, label: &str, text: &str) {
-        self.on(&format!("//*[@aria-label='{label}']"), async |field| {
-            field.click().await?;
-            field.send_keys(&format!("{}a{}{text}", char::from(Key::Control), char::from(Key::Null))).await
-        });
+        self.on(&format!("//*[@aria-label='{label}']"), Some(&format!("{SELECT_ALL}{text}")));
     }
 
     /// Chooses an option of the list with this label.
     pub fn choose(&self, label: &str, option: &str) {
-        self.on(&format!("//select[@aria-label='{label}']"), async |list| list.select_by_label(option).await);
+        self.on(&format!("//select[@aria-label='{label}']/option[.='{option}']"), None);
     }
 
     /// Presses a key.
-    pub fn press(&self, key: char) {
-        let press = async || self.client.active_element().await?.send_keys(&key.to_string()).await;
-        self.runtime.block_on(press()).expect("the key is pressed");
+    pub fn press(&self, key: &str) {
+        let active = element(&self.command("GET", "/element/active", "").expect("an element has the focus"));
+        self.post(&format!("{active}/value"), &json!({ "text": key })).expect("the key is pressed");
     }
 
-    /// Repeats an action on the first visible element that an `XPath` finds, until it succeeds.
-    fn on(&self, path: &str, act: impl AsyncFn(fantoccini::elements::Element) -> Result<(), CmdError>) {
-        let attempt = async || {
-            for element in self.client.find_all(Locator::XPath(path)).await? {
-                if element.is_displayed().await? {
-                    return act(element).await.map(Some);
-                }
-            }
-            Ok::<_, CmdError>(None)
-        };
-        self.wait(path, || self.runtime.block_on(attempt()).ok().flatten());
+    /// Clicks the first visible element that an `XPath` finds, and types keys into it. Repeats that until it succeeds.
+    fn on(&self, path: &str, keys: Option<&str>) {
+        self.wait(path, || {
+            let found = self.post("/elements", &json!({ "using": "xpath", "value": path })).ok()?;
+            let is_visible = |element: &String| {
+                self.command("GET", &format!("{element}/displayed"), "") == Ok(true.into())
+            };
+            let visible = found.as_array()?.iter().map(element).find(is_visible)?;
+            let clicked = self.post(&format!("{visible}/click"), &json!({})).ok()?;
+            keys.map_or(Some(clicked), |keys| {
+                self.post(&format!("{visible}/value"), &json!({ "text": keys })).ok()
+            })
+        });
     }
 
     /// Returns the visible text of the page.
@@ -229,8 +249,8 @@ impl Page {
 
     /// Returns the value of a JavaScript expression.
     pub fn evaluate(&self, expression: &str) -> Value {
-        let script = format!("return {expression}");
-        self.runtime.block_on(self.client.execute(&script, Vec::new())).expect("the expression has a value")
+        let script = json!({ "script": format!("return {expression}"), "args": [] });
+        self.post("/execute/sync", &script).expect("the expression has a value")
     }
 
     /// Checks that the page is not wider than its window.
@@ -242,7 +262,7 @@ impl Page {
     /// Checks the page once more, and that the browser has logged no error.
     pub fn close(self) {
         self.check_width();
-        let log = self.runtime.block_on(self.client.issue_cmd(ConsoleLog)).expect("the browser's log");
+        let log = self.post("/se/log", &json!({ "type": "browser" })).expect("the browser's log");
         let errors = log.as_array().expect("a list").iter().filter(|entry| entry["level"] == "SEVERE");
         assert_eq!(errors.collect::<Vec<_>>(), Vec::<&Value>::new(), "errors in the browser's console");
     }
@@ -250,20 +270,11 @@ impl Page {
 
 impl Drop for Page {
     fn drop(&mut self) {
-        let _ = self.runtime.block_on(self.client.clone().close());
+        let _ = self.command("DELETE", "", "");
     }
 }
 
-/// Asks the driver for what the browser's console shows.
-#[derive(Debug)]
-struct ConsoleLog;
-
-impl WebDriverCompatibleCommand for ConsoleLog {
-    fn endpoint(&self, base: &url::Url, session: Option<&str>) -> Result<url::Url, url::ParseError> {
-        base.join(&format!("session/{}/se/log", session.unwrap_or_default()))
-    }
-
-    fn method_and_body(&self, _: &url::Url) -> (http::Method, Option<String>) {
-        (http::Method::POST, Some(json!({ "type": "browser" }).to_string()))
-    }
+/// Returns the path of an element, given the driver's reference to it.
+fn element(reference: &Value) -> String {
+    format!("/element/{}", reference["element-6066-11e4-a52e-4f735466cecf"].as_str().expect("an element"))
 }

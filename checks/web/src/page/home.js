@@ -46,11 +46,10 @@ function startText(name) {
 
 const card = (target, title, text) => html("li", {}, html("a", { href: target }, html("strong", {}, title), html("span", {}, text)));
 
-export function drawHome({ stories, counterexamples, runs }) {
+export function drawHome({ stories, rules }, runs) {
   const put = (id, items) => document.querySelector(id).replaceChildren(...items);
   put("#sizes", [1, 2, 3, 4, 5, 6, 7].map((size) => html("a", { href: address({ scenario: `up ${size}\nwait 3s\n` }), class: size === 3 && "main" }, size)));
-  const isKnown = ({ name }) => FAMOUS[name];
-  put("#famous", Object.keys(FAMOUS).filter((name) => counterexamples.some((known) => known.name === name)).map((name) => card(address({ counterexample: name }), ...FAMOUS[name])));
+  put("#famous", Object.keys(FAMOUS).map((name) => card(address({ counterexample: name }), ...FAMOUS[name])));
   // Short names of stories become their titles.
   const named = (text) => text.replace(/`([^`]*)`/g, (_, name) => (FIRST[name] ? `“${shortTitle(name)}”` : name));
   const firstSentence = (text) => /^.*?\.(?= |$)/.exec(text)?.[0] || text;
@@ -59,10 +58,10 @@ export function drawHome({ stories, counterexamples, runs }) {
   const more = stories.filter(({ name }) => !FIRST[name]);
   put("#more summary", [`${more.length} more stories`]);
   put("#more ul", more.map(story));
-  const others = counterexamples.filter((one) => !isKnown(one));
+  const others = rules.filter(({ name }) => !FAMOUS[name]);
   put("#others summary", [`${others.length} more rules, and what happens without them`]);
   put("#others ul", others.map(({ name, statement, property }) => html("li", {}, html("a", { href: address({ counterexample: name }) }, statement), ` Without it, “${property}” no longer holds.`)));
   document.querySelector("#runs").hidden = runs.length === 0;
-  document.querySelector("#runs").open = runs.some((run) => run.is_running);
-  put("#runs ul", runs.map(({ name, title, verdict, is_running: isRunning }) => html("li", {}, html("a", { href: address({ run: name }) }, title), ` ${startText(name)} · ${isRunning ? "running now" : verdict || "no verdict"}`)));
+  document.querySelector("#runs").open = runs.some(([, summary]) => !summary);
+  put("#runs ul", runs.map(([name, summary]) => html("li", {}, html("a", { href: address({ run: name }) }, summary?.scenario || "a live cluster"), ` ${startText(name)} · ${summary?.verdict || "running now"}`)));
 }

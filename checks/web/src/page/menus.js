@@ -4,15 +4,15 @@ import { html } from "../viewer/dom.js";
 import { clientLine } from "./scenario.js";
 
 // Returns the choices for a server: a label, a line, and a longer explanation.
-export function serverChoices(name, state, text) {
+export function serverChoices(name, state, run) {
   if (state.status === "down") return [["Start again", `start ${name}`, "It has only what is on its disk."]];
   return [
     ["Crash", `kill ${name}`, "The process ends at once."],
     ["Pause 2 s", `pause ${name} 2s`, "Like a virtual machine that is moved, or a long garbage collection."],
     ["Isolate", `isolate ${name}`, "No message reaches it or leaves it."],
     state.role !== "leader" && ["Election timeout", `timeout ${name}`, "Its election timer fires now."],
-    ["Write through it", clientLine(text, "put", name), "A client writes, and talks only to this server."],
-    ["Read through it", clientLine(text, "get", name), "A client reads, and talks only to this server."],
+    ["Write through it", clientLine(run, "put", name), "A client writes, and talks only to this server."],
+    ["Read through it", clientLine(run, "get", name), "A client reads, and talks only to this server."],
     ["Slow disk", `slow-disk ${name} 200ms`, "Every write to its disk takes 200 ms more."],
     state.disk_stalled ? null : ["Stall disk", `stall-disk ${name}`, "No write to its disk finishes."],
     ["Fast clock", `skew ${name} 200%`, "Its timers fire twice as early."],
@@ -44,27 +44,20 @@ export function messageChoices({ from, to }, place) {
   ];
 }
 
-// Opens a menu beside a box, inside the window. `choose` gets a line; `closed` is called in any case. `prepare`
-// gets the line on which the pointer rests.
-export function openMenu(anchor, { title, notes, choices, more = [], prepare }, choose, closed) {
-  let resting = 0;
-  const point = (line) => () => {
-    clearTimeout(resting);
-    resting = setTimeout(prepare, 40, line);
-  };
+// Opens a menu beside a box, inside the window. `choose` gets a line; `closed` is called in any case.
+export function openMenu(anchor, { title, note, choices = [], more = [] }, choose, closed) {
   const pick = (action) => () => {
-    clearTimeout(resting);
     menu.hidePopover();
     action();
   };
-  const item = ([label, line, about]) => html("button", { type: "button", title: `${about}\n${line}`, "data-line": line, onpointerenter: point(line), onclick: pick(() => choose(line)) }, label);
+  const item = ([label, line, about]) => html("button", { type: "button", title: `${about}\n${line}`, "data-line": line, onclick: pick(() => choose(line)) }, label);
   const extra = ([label, action]) => html("button", { type: "button", onclick: pick(action) }, label);
   const menu = html("div", { class: "menu", popover: "auto", role: "dialog", "aria-label": title },
-    html("h2", {}, title), notes.filter(Boolean).map((note) => html("p", {}, note)), html("div", {}, choices.map(item), more.map(extra)));
+    html("h2", {}, title), note && html("p", {}, note), html("div", {}, choices.map(item), more.map(extra)));
   menu.addEventListener("toggle", (event) => {
     if (event.newState !== "closed") return;
     menu.remove();
-    closed();
+    closed?.();
   });
   menu.addEventListener("keydown", (event) => {
     const buttons = [...menu.querySelectorAll("button")];

@@ -1,0 +1,188 @@
+//! Continues a session in the model checker: the shortest way to break the cluster without a rule, or steps that a
+//! person chooses. The model starts with the servers at the end of the scenario; messages on their way are lost.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use raftlab_checker::gallery::{self, Counterexample};
+use raftlab_checker::search::{Plan, search};
+use raftlab_checker::story::Story;
+use raftlab_checker::trace::Trace;
+use raftlab_checker::{browse, explain, stream};
+use raftlab_core::Features;
+use raftlab_judge::journals::{self, make_story_readable};
+use raftlab_model::{Action, Bounds, Event, RaftModel, Server, Setup, at, label, node};
+use raftlab_runner::Journals;
+use raftlab_runner::record::Samples;
+use raftlab_runner::report::replay;
+use raftlab_viewer::stream::{Message, Stream};
+use serde::Serialize;
+
+use crate::{Cancel, Refused, session, snapshots};
+
+/// Maximum duration of a search.
+pub const DURATION_MAX: Duration = Duration::from_secs(30);
+
+/// Maximum size of the tables of a search. Figure 8 needs more than 64 MiB.
+const BYTES_MAX: u64 = 256 << 20;
+
+/// Maximum number of entries in the history of a server with which the model can start.
+const ENTRIES_MAX: usize = 4096;
+
+/// Maximum length of a path in bytes. A step takes two or three.
+const PATH_BYTES_MAX: usize = 1000;
+
+/// An execution of the model without a rule.
+#[derive(Debug, Serialize)]
+pub struct Execution {
+    /// Events. The last one has the violation, if there is one.
+    pub stream: Stream,
+    /// [Path](browse::path) of the last state. `None` if the execution does not start with the session's servers.
+    pub path: Option<String>,
+    /// Steps that can follow, each with its server and a description, in the order of their numbers in a path.
+    pub next: Vec<(String, String)>,
+}
+
+/// Result of a search for a violation.
+#[derive(Debug, Serialize)]
+pub struct Searched {
+    /// The violation. If the search found none, this is the counterexample of the gallery, without a path: some rules
+    /// matter only in a new cluster, for example while logs are empty.
+    pub execution: Execution,
+    /// True if the property holds in all states within the bounds.
+    pub holds: bool,
+    states: u64,
+    seconds: f64,
+}
+
+/// Replays a counterexample of the gallery, which starts with a new cluster.
+///
+/// # Errors
+///
+/// If there is none with this name.
+pub fn counterexample(rule: &str) -> Result<Execution, Refused> {
+    let entry = gallery::find(rule)?;
+    let story = Trace::parse(entry.trace).and_then(|trace| trace.replay()).map_err(Refused::new)?;
+    Ok(execution(entry, &browse::model(entry.setup()), &story))
+}
+
+/// Searches for the shortest violation without this rule, from the end of a scenario.
+///
+/// # Errors
+///
+/// If there is no such rule, or the scenario cannot be played.
+pub fn violation(scenario: &str, rule: &str, cancel: &Cancel) -> Result<Searched, Refused> {
+    let entry = gallery::find(rule)?;
+    let setup = on_stage(scenario, entry.setup(), cancel)?;
+    let (timeout, max_memory) = (Some(DURATION_MAX), Some(bytes_max(&setup)));
+    let plan = Plan { timeout, max_memory, interrupt: Some(cancel.clone()), ..Plan::default() };
+    let result = search(entry.name, setup.clone(), &plan, &|_| ())?;
+    let execution = match &result.violation {
+        Some(violation) => execution(entry, &browse::model(setup), &violation.story),
+        None => Execution { path: None, ..counterexample(rule)? },
+    };
+    let progress = &result.report.progress;
+    let (states, seconds) = (progress.states, progress.elapsed.as_secs_f64());
+    Ok(Searched { execution, holds: result.is_complete(), states, seconds })
+}
+
+/// Takes the steps of a [path](browse::path) in the [`model`].
+///
+/// # Errors
+///
+/// If there is no such rule, the scenario cannot be played, or the path is too long or not possible.
+pub fn follow(scenario: &str, rule: &str, path: &str, cancel: &Cancel) -> Result<Execution, Refused> {
+    if path.len() > PATH_BYTES_MAX {
+        return Err(Refused::too_large());
+    }
+    let model = model(scenario, rule, cancel)?;
+    let story =
+        browse::follow(&model, path).ok_or_else(|| Refused::new(format!("{path} is not possible")))?;
+    Ok(execution(gallery::find(rule)?, &model, &story))
+}
+
+/// Returns the model for browsing. It starts with a new cluster if the scenario is empty. If `rule` is empty, all rules
+/// are enabled.
+///
+/// # Errors
+///
+/// If there is no such rule, or the scenario cannot be played.
+pub fn model(scenario: &str, rule: &str, cancel: &Cancel) -> Result<RaftModel, Refused> {
+    let setup = if rule.is_empty() {
+        // The model starts without the messages that were in flight, so allow a retry.
+        let bounds = Bounds { max_term: 2, max_proposals: 1, max_heartbeats: 1, ..Bounds::default() };
+        Setup::new(Bounds { max_retries: 1, max_crashes: 1, ..bounds })
+    } else {
+        gallery::find(rule)?.setup()
+    };
+    Ok(browse::model(on_stage(scenario, setup, cancel)?))
+}
+
+/// Returns the maximum size of the tables of a search. They do not include the logs in the states of servers, so they
+/// must be smaller if the logs are long.
+pub fn bytes_max(setup: &Setup) -> u64 {
+    BYTES_MAX / (1 + entries(&setup.start) / 64) as u64
+}
+
+/// Returns the number of entries in the longest history of a server, compacted or not.
+fn entries(servers: &[Server]) -> usize {
+    let entries = |server: &Server| server.ghosts.applied.len().max(server.raft.log().entries().len());
+    servers.iter().map(entries).max().unwrap_or(0)
+}
+
+fn execution(entry: &Counterexample, model: &RaftModel, story: &Story) -> Execution {
+    let mut stream = entry.stream(story);
+    make_story_readable(&mut stream);
+    let path = browse::path(model, story.steps.iter().map(|step| step.label.clone())).ok();
+    let next = model.successors(story.last()).iter().map(|(action, _)| describe(action)).collect();
+    Execution { stream, path, next }
+}
+
+/// Returns the server of a step, and a description.
+fn describe(action: &Action) -> (String, String) {
+    match (action, at(action)) {
+        (_, Some((id, Event::Deliver { from, message }))) => {
+            let Message { kind, label, .. } = stream::message(0, from, id, &message);
+            (id.to_string(), format!("{id} receives {kind} from {from}: {label}"))
+        }
+        (_, Some((id, event))) => (id.to_string(), explain::describe(id, &event).1),
+        (Action::Drop(lost), None) => (node(lost.dst).to_string(), label(action)),
+        (_, None) => (String::new(), label(action)),
+    }
+}
+
+/// Returns the setup with the servers at the end of a scenario as its initial state. An empty scenario changes nothing.
+fn on_stage(scenario: &str, setup: Setup, cancel: &Cancel) -> Result<Setup, Refused> {
+    if scenario.is_empty() {
+        return Ok(setup);
+    }
+    let mut running = Vec::new();
+    let run = session::simulate(&session::parse(scenario)?, Samples::None, cancel, async |cluster| {
+        running.extend(cluster.running());
+        cluster.finish()
+    })?;
+    let Journals::Inputs(inputs) = run.journals else { return Ok(setup) };
+    let options = replay::options(&run.record);
+    let mut servers = journals::last_servers(&inputs, &options, &running).map_err(Refused::new)?;
+    if entries(&servers) > ENTRIES_MAX {
+        return Err(Refused::too_large());
+    }
+    if setup.bounds.max_compactions > 0 || servers.iter().any(|server| server.raft.snapshot().is_some()) {
+        servers = snapshots::in_model_format(&servers).ok_or_else(Refused::too_large)?;
+    }
+    Ok(Setup { bounds: bounds(&setup, &servers), start: Arc::from(servers), ..setup })
+}
+
+/// Returns the bounds of `setup`, adapted to `servers`: the term limit counts from their highest term.
+fn bounds(setup: &Setup, servers: &[Server]) -> Bounds {
+    let term = servers.iter().map(|server| server.raft.term().0).max().unwrap_or(0);
+    // Allow one extra term: the current leader can campaign again only after a newer term has deposed it.
+    let max_term = term + 1 + setup.bounds.max_term;
+    let mut bounds = Bounds { servers: servers.len(), max_term, ..setup.bounds.clone() };
+    // Use the servers' features only if no rule is disabled: a counterexample needs those of `setup`.
+    if let Some(server) = servers.first().filter(|_| setup.weakening.is_none()) {
+        // Do not copy the read mode: no clocks run in this search, so leases would never expire.
+        bounds.features = Features { reads: bounds.features.reads, ..server.raft.config().features() };
+    }
+    bounds
+}

@@ -1,0 +1,40 @@
+//! Browsing a world by hand, one step after another, in stateright's Explorer or in the web lab.
+//!
+//! A path names an execution as the Explorer's addresses do: `/0/2/1` is the first initial state, then the third of its
+//! possible steps, then the second.
+
+use raftlab_model::{RaftModel, Setup, label};
+use stateright::Model;
+
+use crate::story::Story;
+
+/// Returns the model of a world for browsing: it has every step that changes something.
+pub fn model(setup: Setup) -> RaftModel {
+    RaftModel::new(Setup { first_only: false, only_changes: true, ..setup })
+}
+
+/// Returns the path of the steps with these labels.
+///
+/// # Errors
+///
+/// Returns the number of steps before the first one that is not possible.
+pub fn path(model: &RaftModel, labels: impl Iterator<Item = String>) -> Result<String, usize> {
+    let (mut world, mut places) = (model.initial(), vec!["/0".to_string()]);
+    for (step, wanted) in labels.enumerate() {
+        let mut possible = model.next_steps(&world).into_iter().enumerate();
+        let (place, (_, next)) = possible.find(|(_, (action, _))| label(action) == wanted).ok_or(step)?;
+        places.push(place.to_string());
+        world = next;
+    }
+    Ok(places.join("/"))
+}
+
+/// Takes the steps of a path. Returns `None` if one is not possible.
+pub fn follow(model: &RaftModel, path: &str) -> Option<Story> {
+    let mut story = Story::at(model, model.initial());
+    for place in path.split('/').filter(|place| !place.is_empty()).skip(1) {
+        let (action, _) = model.next_steps(story.last()).into_iter().nth(place.parse().ok()?)?;
+        story.push(model, action)?;
+    }
+    Some(story)
+}

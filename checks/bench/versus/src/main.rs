@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use clap::{Parser, ValueEnum};
-use raftlab_client::client::{Client, EndpointError, RequestError, Options, Reason};
+use raftlab_client::client::{Client, EndpointError, Options, Reason, RequestError};
 use raftlab_client::load::{self, Limits, Target};
 use raftlab_node::api::Code;
 use raftlab_node::load::{Mix, Plan};

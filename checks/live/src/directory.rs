@@ -231,7 +231,7 @@ pub fn trim(dir: &Path, record: &Record) -> Result<(), Failure> {
         match entry.fact {
             Fact::Operation(_) => {}
             Fact::End { fired, .. } => {
-                file.append(&Entry { fact: Fact::End { fired, operations: 0 }, ..entry })
+                file.append(&Entry { fact: Fact::End { fired, operations: 0 }, ..entry });
             }
             _ => file.append(&entry),
         }

@@ -64,9 +64,9 @@ pub fn run(
             cluster.bootstrap().await?;
             on_leader(&cluster);
             if has_scenario {
-                play(&cluster).await
+                play(&cluster).await;
             } else {
-                std::future::pending().await
+                std::future::pending().await;
             }
             Ok::<_, Failure>(())
         };

@@ -54,10 +54,10 @@ impl Scene {
     pub fn fault(&mut self, at_ms: u64, line: &str) {
         match Command::parse_line(line) {
             Ok(Some(Command::Fault(Fault::Start(Some(server))))) => {
-                self.change(at_ms, server.0, ChangeKind::Started(vec![]))
+                self.change(at_ms, server.0, ChangeKind::Started(vec![]));
             }
             Ok(Some(Command::Fault(fault))) => {
-                self.add(at_ms, Fact::Change(Change::injected(us(at_ms), fault, None)))
+                self.add(at_ms, Fact::Change(Change::injected(us(at_ms), fault, None)));
             }
             other => panic!("{line}: {other:?}"),
         }

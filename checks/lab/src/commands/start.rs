@@ -214,7 +214,7 @@ fn printer(common: &Common) -> fn(&str) {
             _ = std::io::Write::write_all(
                 &mut std::io::stdout(),
                 for_terminal(&format!("{text}\n")).as_bytes(),
-            )
+            );
         },
     }
 }

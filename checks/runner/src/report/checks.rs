@@ -96,10 +96,10 @@ fn terms(record: &Record) -> CheckResult {
         before.all(|change| change.at_us < at_us).then_some(((server, count), at_us, term))
     };
     let reported = events.iter().map(|line| (line.event.server.as_str(), line.at_us, line.event.term));
-    let sampled =
+    let answered =
         samples.iter().filter_map(|sample| Some((sample.server.as_str(), sample.at_us, sample.term?)));
     // Events and samples arrive on different connections, and may overtake each other. So each list is checked by itself.
-    match decrease(reported.filter_map(on_disk)).or_else(|| decrease(sampled.filter_map(on_disk))) {
+    match decrease(reported.filter_map(on_disk)).or_else(|| decrease(answered.filter_map(on_disk))) {
         Some(((server, _), at_us, before, after)) => {
             let message =
                 format!("{server} went from term {before} to term {after} at {}", time(record, at_us));

@@ -145,7 +145,7 @@ fn response(operation: &Operation) -> String {
 
 /// Returns the differences that matter, in at most three sentences. `places` are the two runs in words, such as
 /// `with pre-vote=on`.
-pub fn conclusion(runs: [Vec<Figure>; 2], places: [&str; 2]) -> String {
+pub fn conclusion(runs: &[Vec<Figure>; 2], places: [&str; 2]) -> String {
     let (mut sentences, mut clauses, mut is_complete) = (Vec::new(), Vec::new(), true);
     let different = runs[0].iter().zip(&runs[1]).filter(|(one, two)| one.value.differs(&two.value));
     for (one, two) in different {

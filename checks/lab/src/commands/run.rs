@@ -98,7 +98,11 @@ fn all(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Failure
         Some(Part::of_run(name, &format!("`{name}` {title}"), verdict, &summary))
     };
     // For rayon, 0 is a thread for each processor.
-    let jobs = args.jobs.map(usize::from).or(args.variant.on.launcher().map(raftlab_live::processes::Launcher::jobs));
+    let jobs = args.jobs.map(usize::from).or(args
+        .variant
+        .on
+        .launcher()
+        .map(raftlab_live::processes::Launcher::jobs));
     let pool = rayon::ThreadPoolBuilder::new().num_threads(jobs.unwrap_or(0)).build();
     let pool = pool.map_err(|error| Failure::io(error.to_string()))?;
     let (alone, together): (Vec<_>, Vec<_>) =

@@ -8,7 +8,7 @@ use raftlab_runner::cluster::Cluster;
 use raftlab_runner::record::Samples;
 use raftlab_runner::report::replay;
 use raftlab_runner::simulated::{self, Limits};
-use raftlab_runner::{Report, Run, Setup, Verdict};
+use raftlab_runner::{Record, Report, Run, Setup, Verdict};
 use raftlab_scenario::{Command, Scenario, ScenarioError, Step};
 use raftlab_units::{Failure, exit};
 use raftlab_viewer::stream::{Detail, Kind, Stream};
@@ -25,6 +25,9 @@ const NEVER_US: u64 = 1 << 50;
 
 /// Maximum number of [steps](Limits::steps_max) of the simulator in a session. More would take seconds.
 const STEPS_MAX: u64 = 250_000;
+
+/// The same for a session with a load, whose steps are mostly not shown. The scenarios of `raftlab random` have one.
+const LOADED_STEPS_MAX: u64 = 500_000;
 
 /// Number of bytes in the keys and values of a scenario for which each step counts once more. Any event may quote them.
 const BYTES_PER_STEP: usize = 1024;
@@ -62,7 +65,7 @@ pub struct PlayedStep {
 /// If the scenario has a mistake, takes too many steps, or a line is not possible when its turn comes.
 pub fn play(text: &str, cancel: &Cancel) -> Result<Session, Refused> {
     let scenario = parse(text)?;
-    let has_load = scenario.steps.iter().any(|step| matches!(step.command, Command::Load(_)));
+    let has_load = has_load(&scenario);
     let is_final = scenario.steps.iter().any(|step| step.command == Command::Down);
     // Metrics take most of the time of a simulation, and only the checks of a report need them.
     let samples = if has_load { Samples::Status } else { Samples::None };
@@ -130,7 +133,8 @@ pub(crate) fn simulate(
         Setup { command: "raftlab run session.scenario".into(), samples, ..Setup::new(scenario.clone()) };
     let bytes =
         setup.requests().map(|request| request.key.len() + request.value.as_ref().map_or(0, String::len));
-    let steps_max = STEPS_MAX / (1 + bytes.sum::<usize>() / BYTES_PER_STEP) as u64;
+    let steps_max = if has_load(scenario) { LOADED_STEPS_MAX } else { STEPS_MAX };
+    let steps_max = steps_max / (1 + bytes.sum::<usize>() / BYTES_PER_STEP) as u64;
     let cluster = simulated::cluster(setup, Box::new(|_| {}), Limits { steps_max, cancel: cancel.clone() })?;
     let run = simulated::complete(&cluster, async {
         // Continue even if no leader is elected: a disabled rule can cause that, and the user should see it.
@@ -142,9 +146,16 @@ pub(crate) fn simulate(
         raftlab_runner::play::play(&cluster).await;
         end(&cluster).await
     });
-    let line = scenario.steps.get(cluster.run.record().steps.len()).map(|step| step.line);
-    let run = run.ok_or_else(|| Refused { line, ..Refused::too_large() })??;
-    run.record.stopped.clone().map_or(Ok(run), |failure| Err(Refused { line, ..failure.into() }))
+    let line = |record: &Record| scenario.steps.get(record.steps.len()).map(|step| step.line);
+    let run = run.ok_or_else(|| Refused { line: line(&cluster.run.record()), ..Refused::too_large() })??;
+    match run.record.stopped.clone() {
+        Some(failure) => Err(Refused { line: line(&run.record), ..failure.into() }),
+        None => Ok(run),
+    }
+}
+
+fn has_load(scenario: &Scenario) -> bool {
+    scenario.steps.iter().any(|step| matches!(step.command, Command::Load(_)))
 }
 
 /// Removes what happened after the end of the scenario, when its servers were stopped.

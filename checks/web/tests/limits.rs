@@ -38,7 +38,7 @@ fn a_session_is_limited_by_the_size_of_its_messages() {
 /// Each start of a server puts a copy of its log into its journal.
 #[test]
 fn a_session_is_limited_by_the_size_of_its_journals() {
-    let restarts = "kill n1\nstart n1\n".repeat(1000);
+    let restarts = "kill n1\nstart n1\n".repeat(3000);
     assert!(is_too_large(
         Call::Play,
         &format!("up 1\nload 8 clients for 200ms reads 0:1\nwait 300ms\n{restarts}wait 1ms")

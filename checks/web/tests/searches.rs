@@ -17,8 +17,7 @@ fn search(scenario: &str, rule: &str) -> Execution {
 #[test]
 fn every_counterexample_opens() {
     for entry in gallery::all() {
-        let events = counterexample(entry.name).expect(entry.name).stream.events;
-        assert!(events.last().is_some_and(|last| last.violation.is_some()), "{}", entry.name);
+        assert!(counterexample(entry.name).expect(entry.name).stream.verdict.is_some(), "{}", entry.name);
     }
 }
 

@@ -1,6 +1,10 @@
 //! Sessions in the simulator.
 
+use std::time::Duration;
+
+use raftlab_runner::{Report, Setup, Verdict, simulate};
 use raftlab_scenario::Scenario;
+use raftlab_scenario::plan::Plan;
 use raftlab_web::catalogue::{Story, catalogue};
 use raftlab_web::{Cancel, session};
 
@@ -24,6 +28,26 @@ fn every_rule_has_a_line_of_code() {
     for rule in rules {
         assert!(rule.code.is_some(), "{}", rule.name);
     }
+}
+
+#[test]
+fn a_failure_of_random_repeats_exactly() {
+    let failure = |seed| {
+        let mut plan = Plan::simulated(seed, Duration::from_secs(20));
+        plan.flags += " --without majority-commits";
+        let run = simulate(Setup::new(Scenario::parse("random", &plan.text()).unwrap())).unwrap();
+        let report = Report::new(run.record, &run.journals);
+        (report.verdict.verdict == Verdict::Violated).then(|| (plan.text(), report.stream()))
+    };
+    // Seed 1 is the default.
+    let (text, expected) = (2..50).find_map(failure).expect("a failure");
+    assert_eq!(session::report(&text, &Cancel::default()).expect("it can be played").events, expected.events);
+    let on_stage = play(&text).stream;
+    assert_eq!(on_stage.verdict.map(|badge| badge.name), Some(Verdict::Violated));
+    let [shown, expected] = [on_stage.events, expected.events].map(|events| {
+        events.into_iter().find_map(|event| Some((event.at, event.violation?))).expect("a violation")
+    });
+    assert_eq!(shown, expected);
 }
 
 #[test]

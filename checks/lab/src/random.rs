@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use raftlab_checker::gallery::{self, Counterexample};
 use raftlab_cli::Common;
-use raftlab_cli::console::{Console, fit, wrap_list, wrap_words};
+use raftlab_cli::console::{Console, fit, rerun, wrap_list, wrap_words};
 use raftlab_cli::rundir::RunDir;
 use raftlab_model::{HostBug, Weakening};
 use raftlab_runner::simulated::host_bugs::simulated;
@@ -103,8 +103,8 @@ pub fn random(args: &RandomArgs, common: &Common, console: &Console) -> Result<u
     };
     failed.map_or(Ok(()), |failed| save(failed, args, common, console))?;
     let (exit, duration) = (verdict.exit(), Time(args.duration));
-    let rerun = format!("raftlab random --seeds {seeds} --for {duration} --seed {seed}");
-    console.print(&fit(&format!("VERDICT {verdict}  {reason}   exit {exit}\nrerun   {rerun}\n")));
+    console.print(&fit(&format!("VERDICT {verdict}  {reason}   exit {exit}\n")));
+    console.print(&rerun(&format!("raftlab random --seeds {seeds} --for {duration} --seed {seed}")));
     Ok(exit)
 }
 

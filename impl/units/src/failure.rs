@@ -21,16 +21,6 @@ pub mod exit {
     pub const VACUOUS: u8 = 15;
     /// An expectation of a scenario failed.
     pub const UNEXPECTED: u8 = 20;
-    /// A declared fault was never injected.
-    pub const NEVER_FIRED: u8 = 21;
-    /// Two runs with the same seed differed.
-    pub const NOT_THE_SAME: u8 = 22;
-    /// The history of the clients is not linearizable.
-    pub const NOT_LINEARIZABLE: u8 = 23;
-    /// A server behaved differently from the Raft core.
-    pub const DIVERGED: u8 = 24;
-    /// The linearizability check timed out.
-    pub const UNDECIDED: u8 = 25;
     /// Invalid input file.
     pub const DATA: u8 = 65;
     /// No server answers, or there is no leader.

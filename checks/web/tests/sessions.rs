@@ -60,6 +60,13 @@ fn a_request_has_no_answer_before_the_end_of_a_session() {
 }
 
 #[test]
+fn a_request_names_only_its_own_server() {
+    let events = play("up 3\nput x 1 to n1\nget x\n").stream.events;
+    let texts: Vec<_> = events.into_iter().filter_map(|event| Some(event.request?.text)).collect();
+    assert_eq!(texts, ["write x = 1 through n1", "read x"]);
+}
+
+#[test]
 fn a_mistake_is_refused_with_its_line() {
     for text in ["up 3\nwait 1s\nkil n1", "up 3\nkill n1\nkill n1"] {
         assert_eq!(session::play(text, &Cancel::default()).expect_err(text).line, Some(3));

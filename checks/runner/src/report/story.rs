@@ -99,8 +99,7 @@ fn events(report: &Report) -> Vec<Event> {
     let changes = record.changes.iter().enumerate().filter(|(_, change)| !change.is_start());
     let mut events: Vec<_> =
         changes.map(|(at, change)| (change.fault(), change_event(report, at, change))).collect();
-    let requests =
-        report.analysis.requests.iter().flat_map(|(name, request)| request_events(report, name, request));
+    let requests = report.analysis.requests.iter().flat_map(|(_, request)| request_events(report, request));
     let steps = replayed.iter().flat_map(|events| events.list.iter().cloned());
     events.extend(requests.chain(steps).map(|event| (None, event)));
     events.sort_by_key(|(_, event)| event.at);
@@ -205,7 +204,7 @@ fn change_event(report: &Report, index: usize, change: &Change) -> Event {
 }
 
 /// Returns the events of a client's request: its start, and its end if it ended.
-fn request_events(report: &Report, name: &str, request: &Operation) -> Vec<Event> {
+fn request_events(report: &Report, request: &Operation) -> Vec<Event> {
     let key = &request.key;
     let asks = match &request.action {
         Action::Put(value) => format!("write {key} = {value}"),
@@ -213,7 +212,9 @@ fn request_events(report: &Report, name: &str, request: &Operation) -> Vec<Event
         Action::Delete => format!("delete {key}"),
         Action::Cas { .. } => format!("compare-and-swap {key}"),
     };
-    let to = report.record.setup.requests().find(|line| line.name == name).and_then(|line| line.to);
+    // Clients get their numbers in the order of the scenario's lines. Names can repeat.
+    let earlier = report.record.request_names.range(..request.client).count();
+    let to = report.record.setup.requests().nth(earlier).and_then(|line| line.to);
     let text = to.map_or(asks.clone(), |server| format!("{asks} through {server}"));
     let client_event = |at, label, answer: Option<String>| Event {
         request: Some(Request {

@@ -61,7 +61,7 @@ pub use self::round_trip::{RoundTrip, Stamps};
 use crate::amnesia::{Claims, WriteId};
 
 /// Version of the wire format.
-pub const VERSION: u8 = 3;
+pub const VERSION: u8 = 4;
 
 /// Maximum length of a UDP datagram's payload over IPv4.
 pub const DATAGRAM_BYTES_MAX: usize = 65_507;

@@ -71,7 +71,7 @@ pub fn compare(args: &CompareArgs, common: &Common, console: &Console) -> Result
         sides.push(Side::new(report, set, second == scenario));
     }
     let sides @ [a, b] = [&sides[0], &sides[1]];
-    let (conclusion, table) = (conclusion(&sides), rows(sides));
+    let (conclusion, table) = (conclusion(sides), rows(sides));
     console.print(&format!("{}\n\n{}\n", wrap_words(&conclusion, 0), columns(table.iter().map(cells))));
     let title = match other {
         Some(_) => format!("{} and {}", a.label, b.label),
@@ -106,7 +106,7 @@ impl Side {
 }
 
 /// Returns the differences that matter, in a few sentences.
-fn conclusion(&sides: [&Side; 2]) -> String {
+fn conclusion(sides: [&Side; 2]) -> String {
     let failure = |side: &Side| {
         format!("{}, the run fails: {}.", capitalized(&side.place), side.report.verdict.summary())
     };

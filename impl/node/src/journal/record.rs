@@ -17,7 +17,7 @@ pub const HEAD_BYTES: usize = 12;
 /// Format that this program writes and reads.
 ///
 /// A journal contains inputs of the core. So the format changes with the core's messages and with [`Durable`].
-pub const FORMAT: u32 = 2;
+pub const FORMAT: u32 = 3;
 
 pub const MAGIC: &[u8; 8] = b"raftjnl\n";
 

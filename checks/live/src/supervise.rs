@@ -66,7 +66,7 @@ pub fn run(
             if has_scenario {
                 play(&cluster).await;
             } else {
-                std::future::pending().await;
+                std::future::pending::<()>().await;
             }
             Ok::<_, Failure>(())
         };

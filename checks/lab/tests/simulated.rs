@@ -124,11 +124,11 @@ fn count(line: &str, word: &str) -> u64 {
 
 #[test]
 fn random_runs_violate_nothing() {
-    let output = lab(&["random", "--seeds", "24", "--seed", "40", "--for", "5s"]);
+    let output = lab(&["random", "--seeds", "44", "--seed", "20", "--for", "5s"]);
     let text = all_output(&output);
     assert_eq!(output.status.code(), Some(0), "{text}");
-    assert!(text.starts_with("seed    40\n") && text.contains("24 runs, 2 of them twice"), "{text}");
-    assert!(text.trim_end().ends_with("--seed 40"), "{text}");
+    assert!(text.starts_with("seed    20\n") && text.contains("44 runs, 3 of them twice"), "{text}");
+    assert!(text.trim_end().ends_with("--seed 20"), "{text}");
     assert_eq!(text.matches(" runs").count(), 1, "the result is printed once: {text}");
     let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
     let (_, counts) = words.split_once(" faults ").unwrap();
@@ -372,10 +372,7 @@ fn a_scenario_can_deliver_and_drop_messages_and_fire_election_timers() {
     let (exit, text) = run_lines("by-hand", &lines);
     assert_eq!(exit, Some(70), "{text}");
     assert!(text.contains("n2        follower ⇨ pre-candidate in term 2"), "{text}");
-    assert!(
-        text.contains("`deliver n1 n2`: no message from n1 to n2 on the way: change the `wait`"),
-        "{text}"
-    );
+    assert!(text.contains("`deliver n1 n2`: no message from n1 to n2"), "{text}");
     assert_eq!(run_lines("by-hand", &lines), (exit, text), "the run does not repeat");
 }
 

@@ -156,7 +156,7 @@ fn a_scenario_has_a_name_a_description_and_line_numbers() {
 const MISTAKES: &[(&str, &str)] = &[
     ("kil leader", "2:1: `kil` is not a command; did you mean `kill`?"),
     ("  wiat 3s", "2:3: `wiat` is not a command; did you mean `wait`?"),
-    ("xyzzy", "2:1: `xyzzy` is not a command: there are up, load,"),
+    ("xyzzy", "2:1: `xyzzy` is not a command: there are up, seed, load,"),
     ("kill", "2:5: the line needs a server (n1, leader or follower) here: `kill SERVER`"),
     ("kill leadr", "2:6: `leadr` is not a server; did you mean `leader`?"),
     ("kill 1", "2:6: `1` is not a server name: use n1, n2, and so on; `leader` and `follower` stand for"),

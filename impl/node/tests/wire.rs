@@ -391,7 +391,7 @@ fn datagram_format_is_stable() {
         .map(|chunk| chunk.iter().fold(String::new(), |text, byte| format!("{text}{byte:02x}")))
         .collect();
     let golden = [
-        "7261667403000000",
+        "7261667404000000",
         "edfe000000000000",
         "0000000000000000",
         "0100000000000000",
@@ -416,8 +416,8 @@ fn datagram_format_is_stable() {
         "01020707ffffffff",
         "ffffffffff01ffff",
         "ffffffffffffff01",
-        "bd35895140132834",
-        "6f491ac53a62bb28",
+        "e01d4fe564b7b546",
+        "91922e92d433d4df",
     ];
     assert_eq!(lines, golden, "{lines:#?}");
 }

@@ -27,10 +27,6 @@ struct Cluster {
     snapshot_entries: u64,
 }
 
-fn free_address() -> SocketAddr {
-    UdpSocket::bind("127.0.0.1:0").unwrap().local_addr().unwrap()
-}
-
 fn options(id: u64, peers: &Peers, dir: &Path, disk_io: DiskIo, incarnation: u64) -> Options {
     let features = Features { pre_vote: true, check_quorum: true, ..Features::default() };
     let limits = Limits::default();
@@ -63,7 +59,7 @@ impl Cluster {
         let dir = parent.join(format!("raftlab-process-{name}-{}", std::process::id()));
         let mut peers = Peers::default();
         for id in 1..=3 {
-            peers.insert(NodeId(id), Address { peer: free_address(), http: None });
+            peers.insert(NodeId(id), Address { peer: crate::support::free_udp(), http: None });
         }
         let mut cluster = Cluster { dir, peers, running: vec![None, None, None], disk_io, snapshot_entries };
         (1..=3).for_each(|id| cluster.start_one(id, 1));
@@ -184,7 +180,7 @@ fn a_counter_survives_restarts_with_a_log_in_memory() {
 fn a_failed_start_reports_the_reason() {
     let dir = std::env::temp_dir().join(format!("raftlab-process-bad-{}", std::process::id()));
     let mut peers = Peers::default();
-    peers.insert(NodeId(1), Address { peer: free_address(), http: None });
+    peers.insert(NodeId(1), Address { peer: crate::support::free_udp(), http: None });
     let start = |options| Process::start(options).map(drop).unwrap_err();
     let process = Process::start(options(1, &peers, &dir, DiskIo::Parallel, 1)).unwrap();
     let taken = start(options(1, &peers, &dir, DiskIo::Parallel, 2)).to_string();
@@ -211,7 +207,7 @@ fn a_failed_start_reports_the_reason() {
 fn incarnations_grow_even_if_the_clock_goes_back() {
     let dir = std::env::temp_dir().join(format!("raftlab-process-incarnation-{}", std::process::id()));
     let mut peers = Peers::default();
-    peers.insert(NodeId(1), Address { peer: free_address(), http: None });
+    peers.insert(NodeId(1), Address { peer: crate::support::free_udp(), http: None });
     let file = dir.join("1/incarnation");
     let start = || Process::start(options(1, &peers, &dir, DiskIo::Parallel, 1));
     let next = || {
@@ -238,7 +234,7 @@ fn incarnations_grow_even_if_the_clock_goes_back() {
 fn no_wake_up_is_lost() {
     const REQUESTS: u32 = 10_000;
     let dir = Path::new("/dev/shm").join(format!("raftlab-process-wakes-{}", std::process::id()));
-    let address = free_address();
+    let address = crate::support::free_udp();
     let mut peers = Peers::default();
     peers.insert(NodeId(1), Address { peer: address, http: None });
     let mut options = options(1, &peers, &dir, DiskIo::Parallel, 1);
@@ -280,7 +276,7 @@ fn the_address_of_an_unknown_server_is_learned_from_its_datagrams() {
     let dir = std::env::temp_dir().join(format!("raftlab-process-unknown-{}", std::process::id()));
     let mut peers = Peers::default();
     for server in [1, 2] {
-        peers.insert(NodeId(server), Address { peer: free_address(), http: None });
+        peers.insert(NodeId(server), Address { peer: crate::support::free_udp(), http: None });
     }
     let mut options = [1, 2].map(|id| options(id, &peers, &dir, DiskIo::Parallel, 1));
     options[0].peers = Peers::default();
@@ -301,7 +297,7 @@ fn the_address_of_an_unknown_server_is_learned_from_its_datagrams() {
 fn waiting_clients_are_released_when_the_server_stops() {
     let dir = std::env::temp_dir().join(format!("raftlab-process-ends-{}", std::process::id()));
     let mut peers = Peers::default();
-    peers.insert(NodeId(1), Address { peer: free_address(), http: None });
+    peers.insert(NodeId(1), Address { peer: crate::support::free_udp(), http: None });
     let options = Options { chaos: true, ..options(1, &peers, &dir, DiskIo::Parallel, 1) };
     let process = Process::start(options).unwrap();
     let handle = process.handle().clone();

@@ -35,12 +35,21 @@ impl Answer {
     }
 }
 
+/// Returns an address from `bind` that no other test has got. The kernel may offer a closed port again.
+fn unused(bind: impl Fn() -> SocketAddr) -> SocketAddr {
+    static TAKEN: std::sync::Mutex<Vec<SocketAddr>> = std::sync::Mutex::new(Vec::new());
+    let mut taken = TAKEN.lock().unwrap();
+    let address = std::iter::repeat_with(bind).find(|address| !taken.contains(address)).unwrap();
+    taken.push(address);
+    address
+}
+
 pub fn free_udp() -> SocketAddr {
-    UdpSocket::bind("127.0.0.1:0").unwrap().local_addr().unwrap()
+    unused(|| UdpSocket::bind("127.0.0.1:0").unwrap().local_addr().unwrap())
 }
 
 pub fn free_tcp() -> SocketAddr {
-    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap()
+    unused(|| TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap())
 }
 
 /// Creates an empty directory for one test.

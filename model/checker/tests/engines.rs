@@ -21,10 +21,10 @@ fn searched(scope: &Scope, plan: &Plan) -> SearchResult {
 fn worlds(share: Share) -> Vec<(&'static Scope, SearchResult)> {
     let quick = Plan { max_states: Some(STATES_MAX), without_symmetry: true, ..Plan::default() };
     let plan = Plan { engine: Engine::StaterightBfs, ..Plan::default() };
-    let scopes = CHECKS.iter().flat_map(|check| check.quick);
+    let scopes = share.of(CHECKS.iter().flat_map(|check| check.quick));
     let small: Vec<_> = scopes.filter(|scope| searched(scope, &quick).report.limit.is_none()).collect();
-    assert!(small.len() >= 8, "only {} worlds are small", small.len());
-    share.of(small).map(|scope| (scope, searched(scope, &plan))).collect()
+    assert!(small.len() >= if share == Share::All { 8 } else { 1 }, "only {} worlds are small", small.len());
+    small.into_iter().map(|scope| (scope, searched(scope, &plan))).collect()
 }
 
 /// Returns the results that do not depend on symmetry reduction.

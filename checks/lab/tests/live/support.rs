@@ -72,7 +72,7 @@ pub fn run_script(home: &Path, name: &str, script: &str, on: &str) -> Report {
     fs::write(home.join(&file), script).expect("a file");
     // A race of hashicorp/raft itself can lower a term, and the lab would rightly report that.
     let flags: &[&str] = if on == "hashicorp" { &["--", "--fast-heartbeats=false"] } else { &[] };
-    let output = run_lab(home, &[&["run", &file, "--on", on, "--dir", name], flags].concat());
+    let output = run_lab(home, &[&["run", &file, "--on", on, "--dir", name, "--keep-data"], flags].concat());
     assert_eq!(output.status.code(), Some(0), "{name}\n{}", all_output(&output));
     directory::judge(&home.join(name)).expect("a run")
 }

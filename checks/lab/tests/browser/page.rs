@@ -131,8 +131,10 @@ impl Page {
 
     /// Sends a command of the session to the driver, and returns its value or its error.
     fn command(&self, method: &str, path: &str, body: &str) -> Result<Value, Value> {
-        let mut driver =
-            BufReader::new(TcpStream::connect(("127.0.0.1", self.port)).expect("the driver listens"));
+        // No panic here: `drop` sends a command, also after the driver has ended.
+        let driver =
+            TcpStream::connect(("127.0.0.1", self.port)).map_err(|error| json!(error.to_string()))?;
+        let mut driver = BufReader::new(driver);
         let head = format!(
             "{method} {}{path} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {}",
             self.session,

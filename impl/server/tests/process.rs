@@ -1,6 +1,6 @@
 //! Clusters of servers in threads of the test, with real sockets and directories.
 
-use std::net::{SocketAddr, UdpSocket};
+use std::net::UdpSocket;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::channel;

@@ -31,7 +31,7 @@ Exit codes:
    2  Wrong arguments                 65  Invalid input
    3  INCOMPLETE: undecided           69  No cluster is running, or no leader
   12  VIOLATED: a safety property     70  ERROR: the run could not go on
-  13  VIOLATED: no recovery           74  File or network error
+  13  VIOLATED: liveness, in `check`  74  File or network error
   15  VACUOUS: too little happened
 
 For your shell: `raftlab completions bash`, `raftlab man`.";

@@ -115,10 +115,10 @@ impl Explorer {
                     }
                     (_, url) => {
                         let properties = json!(status.lock().properties);
-                        let steps =
+                        let successors =
                             url.strip_prefix("/.states").and_then(|path| steps(model, path, &properties));
                         let body =
-                            steps.map(|steps| steps.to_string()).or_else(|| self.files.get(url).cloned());
+                            successors.map(|json| json.to_string()).or_else(|| self.files.get(url).cloned());
                         body.map_or((404, String::new()), |body| (200, body))
                     }
                 };

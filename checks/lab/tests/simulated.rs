@@ -305,7 +305,9 @@ fn run_lines(name: &str, lines: &str) -> (Option<i32>, String) {
     let start =
         "up 3\nmove-leader n1\nexpect leader n1 within 4s\nput x 1 as one\nexpect one done within 2s\n";
     std::fs::write(&file, format!("{start}{lines}\ndown\n")).unwrap();
-    let output = lab(&["run", file.to_str().unwrap(), "--dir", dir.to_str().unwrap()]);
+    // The name of the file has the process id in it, so on a narrow terminal the line breaks would vary.
+    let mut run = crate::lab();
+    let output = run.env("COLUMNS", "500").arg("run").arg(&file).arg("--dir").arg(&dir).output().unwrap();
     if dir.join("report.json").exists() {
         let again = lab(&["report", dir.to_str().unwrap()]);
         assert_eq!(again.status.code(), output.status.code(), "{lines}: the report has another verdict");

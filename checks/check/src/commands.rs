@@ -21,7 +21,7 @@ use serde_json::Value;
 
 use crate::cli::{Cli, Command};
 
-/// What every command has besides its own arguments.
+/// Options, console and seed that all commands share.
 struct Context {
     common: Common,
     console: Console,

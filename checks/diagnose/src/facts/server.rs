@@ -106,7 +106,7 @@ impl Server {
         self.samples[..after].last().filter(|sample| sample.reachable && !self.is_silent(at_us))
     }
 
-    /// Returns whether a moment lies within a silence.
+    /// Returns whether the server was silent at this time.
     pub fn is_silent(&self, at_us: u64) -> bool {
         self.silences.iter().any(|silence| silence.span.from_us < at_us && at_us < silence.span.until_us)
     }

@@ -32,7 +32,7 @@ pub struct Trial {
     pub passed_us: u64,
     /// Number of the clients' operations.
     pub operations: u64,
-    /// How often each kind of fault took effect.
+    /// Number of faults that took effect, by kind.
     pub faults: BTreeMap<String, u64>,
     /// Properties whose lines were played.
     pub properties: BTreeSet<&'static str>,

@@ -1,4 +1,4 @@
-//! Settings of simulated servers from the flags of the program `node`.
+//! Settings of simulated servers from the flags of `raftlab-server`.
 
 use std::num::NonZero;
 

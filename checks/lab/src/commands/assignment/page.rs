@@ -51,7 +51,7 @@ enum Topic {
     /// Truncated entries and installed snapshots.
     Logs,
     Members,
-    /// Single requests, and what their clients were told.
+    /// Single requests and their responses.
     Requests,
     Load,
 }

@@ -303,13 +303,14 @@ fn odds(report: &Report<RaftModel>, plan: &Plan) -> Option<String> {
 /// Explains the verdict in one sentence.
 fn explanation(result: &SearchResult) -> String {
     match (result.verdict(), &result.violation) {
-        (Verdict::Incomplete, Some(Violation { story, why, .. })) => {
-            let repeated = story.most_repeated().map_or(String::new(), |step| format!("; it repeats {step}"));
+        (Verdict::Incomplete, Some(Violation { execution, why, .. })) => {
+            let repeated =
+                execution.most_repeated().map_or(String::new(), |step| format!("; it repeats {step}"));
             format!("no violation so far, but the search would never end: {why}{repeated}")
         }
-        (_, Some(Violation { property, story, why, shortest })) => {
+        (_, Some(Violation { property, execution, why, shortest })) => {
             let shortest = if *shortest { " (the shortest way)" } else { "" };
-            format!("{} is violated after {} steps{shortest}: {why}", property.name, story.steps.len())
+            format!("{} is violated after {} steps{shortest}: {why}", property.name, execution.steps.len())
         }
         (Verdict::Incomplete, None) => format!("no violation so far; {}", result.ending()),
         (Verdict::Vacuous, None) => {
@@ -334,7 +335,7 @@ fn properties(result: &SearchResult) -> Vec<PropertyReport> {
             model::Check::Liveness(_) => PropertyKind::Liveness,
             _ => PropertyKind::Always,
         };
-        let depth = violation.map(|violation| violation.story.steps.len());
+        let depth = violation.map(|violation| violation.execution.steps.len());
         PropertyReport { name: property.name, kind, holds: depth.is_none(), depth }
     });
     let witness = |&(name, depth)| PropertyReport {

@@ -99,7 +99,7 @@ impl Facts {
             load: input.load.clone(),
             ..Facts::default()
         };
-        facts.update(server::frozen, |server, frozen| server.silences.extend(frozen));
+        facts.update(server::stalled, |server, stalled| server.silences.extend(stalled));
         facts.update(network::unheard, Server::was_isolated_not_silent);
         facts.leaderships = leaders::leaderships(&facts);
         facts.changes = leaders::changes(&facts);

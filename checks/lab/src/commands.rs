@@ -25,7 +25,7 @@ use raftlab_cli::console::{self, Console};
 use raftlab_units::{Failure, exit};
 
 use self::run::Variant;
-use self::start::{On, RunOptions};
+use self::start::{BackendKind, RunOptions};
 use crate::random::{self, RandomArgs};
 use crate::serve::{self, ServeArgs};
 
@@ -105,7 +105,7 @@ pub fn main() -> Result<u8, Failure> {
     match command {
         Command::Serve(args) => serve::serve(&args, console),
         Command::Run(args) => run::run(&args, common, console),
-        Command::Demo(options) => Variant { on: On::Udp, set: Vec::new() }
+        Command::Demo(options) => Variant { on: BackendKind::Udp, set: Vec::new() }
             .named("demo", common.seed)?
             .with(&options)
             .run(common, console),
@@ -117,7 +117,7 @@ pub fn main() -> Result<u8, Failure> {
         Command::Down => live::send("down", common, console),
         Command::Diagnose(args) => diagnose::diagnose(&args, common, console),
         Command::Drill(args) => drill::drill(&args, common, console),
-        Command::Random(args) if args.on != On::Sim => live::soak(&args, common, console),
+        Command::Random(args) if args.on != BackendKind::Sim => live::soak(&args, common, console),
         Command::Random(args) => random::random(&args, common, console),
         Command::Report(args) => report::report(args, console),
         Command::Clean(args) => clean::clean(&args, console),

@@ -24,7 +24,7 @@ use rayon::prelude::*;
 
 use self::trial::{Problem, Trial, shrink};
 use crate::commands::random_seed;
-use crate::commands::start::{On, RunOptions};
+use crate::commands::start::{BackendKind, RunOptions};
 
 /// One in this many runs is repeated, to make sure that the result is the same.
 const REPEATED: u64 = 20;
@@ -53,7 +53,7 @@ pub struct RandomArgs {
     pub without: Option<Vec<String>>,
     /// Run one cluster of real processes instead, in real time (a soak test)
     #[arg(long, value_enum, default_value_t, value_name = "WHERE", conflicts_with_all = ["seeds", "shard", "no_shrink", "without"])]
-    pub on: On,
+    pub on: BackendKind,
     /// With --on: initial number of servers
     #[arg(long, value_name = "N", default_value_t = 3, requires = "on", value_parser = clap::value_parser!(u64).range(3..=7))]
     pub nodes: u64,

@@ -71,7 +71,7 @@ pub struct Ended {
     /// Verdict.
     pub verdict: Verdict,
     /// Explanation of the verdict, in one sentence.
-    pub says: String,
+    pub message: String,
     /// Path of the report.
     pub report: PathBuf,
 }
@@ -83,18 +83,18 @@ impl Ended {
             Ok(Report { verdict, .. }) => Ended {
                 exit: verdict.verdict.exit(),
                 verdict: verdict.verdict,
-                says: verdict.summary(),
+                message: verdict.summary(),
                 report: dir.join(PAGE),
             },
             Err(Failure { exit, message }) => {
-                Ended { exit: *exit, verdict: Verdict::Error, says: message.clone(), report: dir.into() }
+                Ended { exit: *exit, verdict: Verdict::Error, message: message.clone(), report: dir.into() }
             }
         }
     }
 
     /// Returns the verdict, its explanation and the exit code in one line.
     pub fn line(&self) -> String {
-        self.verdict.line(&self.says, self.exit)
+        self.verdict.line(&self.message, self.exit)
     }
 }
 

@@ -11,7 +11,7 @@ mod systems;
 
 use std::fmt;
 
-use raftlab_node::event::Event;
+use raftlab_node::event::{Event, EventKind};
 use raftlab_units::format::duration;
 use serde::{Deserialize, Serialize};
 
@@ -28,6 +28,15 @@ pub struct Monitoring {
     pub events: Vec<EventLine>,
     /// Operations of the clients, second by second.
     pub load: Vec<Second>,
+}
+
+impl Monitoring {
+    /// Removes the events in which servers report injected faults. A system in production has none.
+    #[must_use]
+    pub fn without_faults(mut self) -> Monitoring {
+        self.events.retain(|line| !matches!(line.event.kind, EventKind::Fault { .. }));
+        self
+    }
 }
 
 /// An event reported by a server.

@@ -1,6 +1,6 @@
-//! Servers in a simulated world, in virtual time.
+//! Servers in a simulation, in virtual time.
 //!
-//! The world stands still except while a run [sleeps](Backend::sleep) or waits for a response. While time passes,
+//! The simulation stands still except while a run [sleeps](Backend::sleep) or waits for a response. While time passes,
 //! clients work and servers are sampled as often as real ones.
 
 mod advance;
@@ -27,7 +27,7 @@ use raftlab_node::replica::Observer;
 use raftlab_scenario::{DataFault, Injection, Load, Proposal};
 pub use raftlab_sim::server::CLUSTER;
 use raftlab_sim::server::Server;
-use raftlab_sim::{ClientId, ClientRequest, ClientResponse, JoinMode, World, WorldObserver};
+use raftlab_sim::{ClientId, ClientRequest, ClientResponse, JoinMode, Simulation, SimulationObserver};
 use raftlab_units::{Failure, micros};
 
 use self::advance::Inner;
@@ -48,7 +48,7 @@ const CHANGE_TIMEOUT: Span = Span(2_000_000);
 /// Timeout of a membership change whose outcome is ignored.
 const PROPOSAL_TIMEOUT: Span = Span(1_000_000);
 
-/// A simulated world, and the clients in it.
+/// A simulation, and the clients in it.
 #[derive(Debug)]
 pub struct Simulated {
     run: Arc<Recording>,
@@ -58,7 +58,7 @@ pub struct Simulated {
 /// Limits of a simulation whose scenario may be hostile.
 #[derive(Clone, Debug)]
 pub struct Limits {
-    /// Maximum [work](World::work) of the simulator, and maximum [size](Recorder::size) of the journals.
+    /// Maximum [work](Simulation::work) of the simulator, and maximum [size](Recorder::size) of the journals.
     pub steps_max: u64,
     /// Flag that stops the simulation when another thread sets it.
     pub cancel: Arc<AtomicBool>,
@@ -68,7 +68,7 @@ pub struct Limits {
 #[derive(Debug)]
 struct Inputs(Option<Recorder>);
 
-impl WorldObserver for Inputs {
+impl SimulationObserver for Inputs {
     fn server_started(&mut self, server: NodeId, _: u64, real: &Arc<AtomicU64>) -> Option<Box<dyn Observer>> {
         Some(self.0.as_ref()?.start(server, real))
     }
@@ -133,14 +133,14 @@ pub fn cluster(setup: Setup, listener: Listener, limits: Limits) -> Result<Clust
     let inputs = Box::new(Inputs(setup.is_recorded.then(|| recorder.clone())));
     let (without, flags) = spec::without(&setup.flags)?;
     let settings = spec::settings(&flags)?;
-    let world = World::new(setup.seed, settings.spec, settings.durations, inputs);
-    let mut world = host_bugs::weaken(world, without);
-    world.limit_work(limits.steps_max);
-    let clock = Arc::clone(world.clock());
+    let simulation = Simulation::new(setup.seed, settings.spec, settings.durations, inputs);
+    let mut simulation = host_bugs::weaken(simulation, without);
+    simulation.limit_work(limits.steps_max);
+    let clock = Arc::clone(simulation.clock());
     let run = Arc::new(Recording::new(setup, Box::new(move || clock.load(Ordering::Relaxed)), listener));
     let inner = Inner {
-        operator: world.client(None),
-        world,
+        operator: simulation.client(None),
+        simulation,
         crew: None,
         requests: BTreeMap::new(),
         sample_at: 0,
@@ -152,26 +152,26 @@ pub fn cluster(setup: Setup, listener: Listener, limits: Limits) -> Result<Clust
     Cluster::new(Arc::clone(&run), Box::new(Simulated { run, inner: Mutex::new(inner) }))
 }
 
-/// Injects a fault into a world. Returns details for people, which may be empty, or `None` if the fault had no effect.
+/// Injects a fault into a simulation. Returns details for people, which may be empty, or `None` if the fault had no effect.
 /// The client `operator` requests membership changes and leadership transfers.
-fn inject(world: &mut World, operator: ClientId, injection: &Injection) -> Option<String> {
+fn inject(simulation: &mut Simulation, operator: ClientId, injection: &Injection) -> Option<String> {
     let had_effect = match injection {
-        Injection::Kill(server) => world.kill(*server),
+        Injection::Kill(server) => simulation.kill(*server),
         Injection::CutPower(server) => {
-            world.cut_power(*server);
+            simulation.cut_power(*server);
             true
         }
-        Injection::Pause(server, lasts) => world.pause(*server, Span(micros(*lasts))),
+        Injection::Pause(server, duration) => simulation.pause(*server, Span(micros(*duration))),
         Injection::Link(from, to, fault) => {
-            world.set_link(*from, *to, *fault);
+            simulation.set_link(*from, *to, *fault);
             true
         }
         Injection::Disk(server, fault) => {
-            world.set_disk(*server, *fault);
+            simulation.set_disk(*server, *fault);
             true
         }
         Injection::FailWrite(server) => {
-            world.fail_write(*server);
+            simulation.fail_write(*server);
             true
         }
         Injection::ClockRate(server, percent) => {
@@ -181,43 +181,43 @@ fn inject(world: &mut World, operator: ClientId, injection: &Injection) -> Optio
                 reason = "at most 10,000 percent"
             )]
             let rate_ppm = (percent.max(0.0) * 10_000.0).round() as u64;
-            world.set_clock(*server, rate_ppm);
+            simulation.set_clock(*server, rate_ppm);
             true
         }
         Injection::ClockJump(server, ms) => {
-            world.jump_clock(*server, ms.saturating_mul(1000));
+            simulation.jump_clock(*server, ms.saturating_mul(1000));
             true
         }
         // The new disk has no faults. That the files move makes no difference here.
         Injection::MoveLog(server, _) => {
-            world.set_disk(*server, DiskFault::default());
+            simulation.set_disk(*server, DiskFault::default());
             true
         }
         Injection::Data(server, DataFault::Rot(damage)) => {
-            return world.damage_log(*server, *damage).map(|(file, at)| format!("{file}, byte {at}"));
+            return simulation.damage_log(*server, *damage).map(|(file, at)| format!("{file}, byte {at}"));
         }
-        Injection::Data(server, DataFault::Wipe) => world.wipe_disk(*server),
+        Injection::Data(server, DataFault::Wipe) => simulation.wipe_disk(*server),
         Injection::Data(server, DataFault::Copy) => {
-            world.copy_disk(*server);
+            simulation.copy_disk(*server);
             true
         }
-        Injection::Data(server, DataFault::Restore) => world.restore_disk(*server),
-        Injection::Deliver(from, to, place) => world.deliver_early(*from, *to, place - 1),
-        Injection::Drop(from, to, place) => world.lose(*from, *to, place - 1),
-        Injection::Timeout(server) => world.fire_election_timer(*server),
+        Injection::Data(server, DataFault::Restore) => simulation.restore_disk(*server),
+        Injection::Deliver(from, to, place) => simulation.deliver_early(*from, *to, place - 1),
+        Injection::Drop(from, to, place) => simulation.lose(*from, *to, place - 1),
+        Injection::Timeout(server) => simulation.fire_election_timer(*server),
         Injection::Propose(proposal) => {
             if let Proposal::Add(server) = proposal {
-                if world.server(*server).is_none() {
-                    world.add(*server, JoinMode::Joining);
+                if simulation.server(*server).is_none() {
+                    simulation.add(*server, JoinMode::Joining);
                 }
                 // Adding the server is proposed even if it fails to start.
-                let _ = world.start(*server);
+                let _ = simulation.start(*server);
             }
-            world.request_with_timeout(operator, change_request(*proposal), PROPOSAL_TIMEOUT);
+            simulation.request_with_timeout(operator, change_request(*proposal), PROPOSAL_TIMEOUT);
             true
         }
         Injection::Heal => {
-            world.heal();
+            simulation.heal();
             true
         }
     };
@@ -259,7 +259,7 @@ impl Simulated {
 
     fn status_of(&self, server: NodeId) -> Option<StatusDocument> {
         let inner = self.inner();
-        let metrics = inner.world.server(server)?.metrics(inner.world.now())?;
+        let metrics = inner.simulation.server(server)?.metrics(inner.simulation.now())?;
         Some(metrics.document())
     }
 
@@ -267,7 +267,7 @@ impl Simulated {
     /// lost, as between real processes. Does nothing for other faults.
     fn cut_at_receiver(&self, injection: &Injection) {
         if let Injection::Link(from, to, fault) = injection
-            && let Some(receiver) = self.inner().world.server(*to)
+            && let Some(receiver) = self.inner().simulation.server(*to)
         {
             receiver.links.set(*from, Direction::In, LinkFault { cut: fault.cut, ..LinkFault::default() });
         }
@@ -276,30 +276,30 @@ impl Simulated {
 
 impl Backend for Simulated {
     fn add(&self, server: NodeId, join: JoinMode) -> Result<Option<SocketAddr>, Failure> {
-        self.inner().world.add(server, join);
+        self.inner().simulation.add(server, join);
         Ok(None)
     }
 
     fn set_initial_voters(&self, server: NodeId, voters: Vec<NodeId>) {
-        self.inner().world.set_join_mode(server, JoinMode::InitialVoters(voters));
+        self.inner().simulation.set_join_mode(server, JoinMode::InitialVoters(voters));
     }
 
     fn set_flags(&self, flags: &[String]) -> Result<(), Failure> {
-        self.inner().world.set_spec(spec::settings(&spec::without(flags)?.1)?.spec);
+        self.inner().simulation.set_spec(spec::settings(&spec::without(flags)?.1)?.spec);
         Ok(())
     }
 
     fn is_up(&self, server: NodeId) -> bool {
-        self.inner().world.server(server).is_some_and(Server::is_up)
+        self.inner().simulation.server(server).is_some_and(Server::is_up)
     }
 
     fn incarnation(&self, server: NodeId) -> Option<u64> {
-        self.inner().world.server(server).map(|server| server.incarnations)
+        self.inner().simulation.server(server).map(|server| server.incarnations)
     }
 
     fn start(&self, server: NodeId) -> Result<(), Failure> {
         self.inner()
-            .world
+            .simulation
             .start(server)
             .map_err(|error| Failure::data(format!("{server} did not start: {error}")))
     }
@@ -309,14 +309,14 @@ impl Backend for Simulated {
     }
 
     fn stop(&self, server: NodeId) -> Pending<'_, bool> {
-        ready(self.inner().world.stop(server))
+        ready(self.inner().simulation.stop(server))
     }
 
     fn inject(&self, injection: Injection) -> Pending<'_, Result<Option<String>, Failure>> {
         let details = {
             let mut inner = self.inner();
             let operator = inner.operator;
-            inject(&mut inner.world, operator, &injection)
+            inject(&mut inner.simulation, operator, &injection)
         };
         self.cut_at_receiver(&injection);
         let details = details.ok_or_else(|| Failure::data(no_effect(&injection)));
@@ -340,7 +340,7 @@ impl Backend for Simulated {
 
     fn read<'a>(&'a self, server: NodeId, key: &'a str) -> Pending<'a, Option<Option<String>>> {
         let inner = self.inner();
-        let node = inner.world.server(server).and_then(Server::node);
+        let node = inner.simulation.server(server).and_then(Server::node);
         let value = |node: &raftlab_node::node::Node| {
             let pair = node.store().get(key.as_bytes());
             pair.map(|pair| String::from_utf8_lossy(&pair.value.0).into_owned())
@@ -353,7 +353,7 @@ impl Backend for Simulated {
         let number = self.run.begin_request(name, &asked);
         let client = match &asked {
             Request::Operation { key, action, to } => {
-                let client = inner.world.client(*to);
+                let client = inner.simulation.client(*to);
                 let request = match request(key, action) {
                     // A request to one server is not repeated: it may have been executed.
                     ClientRequest::Execute(operation) if to.is_some() => {
@@ -361,12 +361,12 @@ impl Backend for Simulated {
                     }
                     other => other,
                 };
-                inner.world.request(client, request);
+                inner.simulation.request(client, request);
                 client
             }
             Request::Change(proposal) => {
-                let client = inner.world.client(None);
-                inner.world.request_with_timeout(client, change_request(*proposal), CHANGE_TIMEOUT);
+                let client = inner.simulation.client(None);
+                inner.simulation.request_with_timeout(client, change_request(*proposal), CHANGE_TIMEOUT);
                 client
             }
         };
@@ -377,7 +377,7 @@ impl Backend for Simulated {
     fn change(&self, proposal: Proposal) -> Pending<'_, Result<(), String>> {
         let mut inner = self.inner();
         let operator = inner.operator;
-        inner.world.request_with_timeout(operator, change_request(proposal), CHANGE_TIMEOUT);
+        inner.simulation.request_with_timeout(operator, change_request(proposal), CHANGE_TIMEOUT);
         ready(match inner.advance(&self.run, u64::MAX, Some(operator)) {
             Some(ClientResponse::NotDone(why) | ClientResponse::Unknown(why)) => Err(why),
             _ => Ok(()),
@@ -387,7 +387,7 @@ impl Backend for Simulated {
     fn start_load(&self, load: &Load) -> Result<(), Failure> {
         let mut inner = self.inner();
         let only: Vec<_> = self.run.servers().into_iter().filter(|_| inner.settings.pins_clients).collect();
-        let crew = Crew::begin(&mut inner.world, &self.run, load, &only);
+        let crew = Crew::begin(&mut inner.simulation, &self.run, load, &only);
         inner.crew = Some(crew);
         Ok(())
     }
@@ -397,7 +397,7 @@ impl Backend for Simulated {
         if let Some(crew) = &mut inner.crew {
             crew.is_ending = true;
         }
-        let until = inner.world.now().0 + micros(STOP_TIMEOUT);
+        let until = inner.simulation.now().0 + micros(STOP_TIMEOUT);
         inner.advance(&self.run, until, None);
         inner.end_load(&self.run);
         ready(())
@@ -405,7 +405,7 @@ impl Backend for Simulated {
 
     fn work(&self, server: NodeId) -> Option<Work> {
         let inner = self.inner();
-        let server = inner.world.server(server)?;
+        let server = inner.simulation.server(server)?;
         let sent = server.traffic.sent_by_kind();
         let appends = sent.filter(|(kind, _)| *kind == "append_entries").map(|(_, count)| count).sum();
         Some(Work { appends, syncs: server.syncs.counts().buckets.iter().sum() })
@@ -413,7 +413,7 @@ impl Backend for Simulated {
 
     fn sleep(&self, time: Duration) -> Pending<'_, ()> {
         let mut inner = self.inner();
-        let until = inner.world.now().0 + micros(time);
+        let until = inner.simulation.now().0 + micros(time);
         inner.advance(&self.run, until, None);
         if inner.is_exhausted() { Box::pin(std::future::pending()) } else { ready(()) }
     }
@@ -421,13 +421,13 @@ impl Backend for Simulated {
     fn finish(&self) -> Result<Journals, Failure> {
         let (run, inner) = (&self.run, &mut *self.inner());
         inner.end_load(run);
-        for server in inner.world.servers() {
+        for server in inner.simulation.servers() {
             run.fault_counts().update(server.id, 1, &server.fired.counts());
             if let Some(failure) = server.failure.clone() {
                 run.add_failure(run.now(), server.id, ServerFailure::Unexplained, failure, None);
             }
         }
-        run.add(Fact::Fingerprint(inner.world.fingerprint()));
+        run.add(Fact::Fingerprint(inner.simulation.fingerprint()));
         Ok(if self.run.setup.is_recorded { Journals::Inputs(inner.recorder.take()) } else { Journals::None })
     }
 }

@@ -7,12 +7,18 @@ use raftlab_observe::Sample;
 use raftlab_runner::record::disk_log::DiskWrite;
 use raftlab_runner::report::Check;
 use raftlab_runner::{Journals, Report, Verdict};
-use raftlab_viewer::stream::Kind;
+use raftlab_viewer::stream::{EntryKind, Kind};
 
 use super::scene::{Scene, sample};
 
 fn entry(index: u64, term: u64, value: &str) -> DiskWrite {
-    DiskWrite::Entry { index, term, value: value.into(), digest: value.len() as u64 }
+    DiskWrite::Entry {
+        index,
+        term,
+        kind: EntryKind::Command,
+        value: value.into(),
+        digest: value.len() as u64,
+    }
 }
 
 fn state(term: u64, commit: u64) -> DiskWrite {

@@ -8,7 +8,7 @@ use raftlab_runner::record::{Entry, Fact, ServerFailure};
 use raftlab_runner::report::failovers::Failover;
 use raftlab_runner::transcript::transcript;
 use raftlab_runner::{Record, Setup, Verdict};
-use raftlab_viewer::stream::Kind;
+use raftlab_viewer::stream::{EntryKind, Kind, Mark};
 use raftlab_viewer::{BYTES_MAX, page};
 
 use super::scene::{Scene, report, sample, us};
@@ -216,4 +216,24 @@ fn the_page_of_half_an_hour_is_small() {
     let report = report(scene.ended());
     assert_eq!(report.verdict.verdict, Verdict::Verified, "{:?}", report.verdict);
     assert!(page(&report.stream()).len() < BYTES_MAX);
+}
+
+#[test]
+fn a_page_gets_kinds_of_entries_sections_and_violating_servers_as_values() {
+    let events = |name| crate::judge(&crate::run(crate::built_in(name))).stream().events;
+    let replication = events("replication");
+    let entries = replication.iter().flat_map(|event| event.after.values()).flat_map(|server| &server.log);
+    let kinds: Vec<_> = entries.map(|entry| (entry.kind, entry.value.as_str())).collect();
+    for kind in
+        [(EntryKind::NoOp, "no-op"), (EntryKind::Session, "session"), (EntryKind::Command, "color=blue")]
+    {
+        assert!(kinds.contains(&kind), "{kind:?}");
+    }
+    let election = replication.iter().find(|event| event.mark == Some(Mark::Election)).unwrap();
+    assert_eq!(Vec::from_iter(&election.sections), ["§5.2"]);
+    for (name, property) in [("lease", "linearizability"), ("bypassed", "Leader Completeness")] {
+        let mut violations = events(name).into_iter().filter_map(|event| event.violation);
+        let servers = violations.find(|violation| violation.property == property).unwrap().servers;
+        assert!(servers.len() == 2 && servers[0] != servers[1], "{name}: {servers:?}");
+    }
 }

@@ -62,7 +62,7 @@ pub struct Load {
     /// Number of clients, each with one request at a time.
     pub clients: u32,
     /// Duration; without it, the clients work until they are stopped.
-    pub lasts: Option<Duration>,
+    pub duration: Option<Duration>,
     /// Ratio of reads to writes.
     pub reads: (u32, u32),
     /// Number of keys.
@@ -212,9 +212,9 @@ impl Command {
         if words.peek().is_none() {
             return Ok(None);
         }
-        let verbs = COMMANDS.iter().map(|form| (form.verb(), false));
-        let verbs: Vec<_> = verbs.chain(FAULTS.iter().map(|form| (form.verb(), true))).collect();
-        let is_fault = Words::of(line).choice("command", &verbs)?;
+        let commands = COMMANDS.iter().map(|form| (form.verb(), false));
+        let commands: Vec<_> = commands.chain(FAULTS.iter().map(|form| (form.verb(), true))).collect();
+        let is_fault = Words::of(line).choice("command", &commands)?;
         let command = if is_fault {
             Command::Fault(words.form("fault", FAULTS)?)
         } else {
@@ -253,7 +253,7 @@ impl Load {
 
 impl Default for Load {
     fn default() -> Load {
-        Load { clients: 8, lasts: None, reads: (1, 1), keys: 16, rate: None }
+        Load { clients: 8, duration: None, reads: (1, 1), keys: 16, rate: None }
     }
 }
 
@@ -262,7 +262,7 @@ fn load(words: &mut Words<'_>) -> Parsed<Load> {
     words.keyword(&["clients", "client"])?;
     words.options(&["for", "reads", "keys", "rate"], |name, words| {
         match name {
-            "for" => load.lasts = Some(words.time()?),
+            "for" => load.duration = Some(words.time()?),
             "reads" => load.reads = words.value("a read:write ratio (such as 1:1 or 9:1)", ratio)?,
             "keys" => load.keys = words.number("a number of keys", 1..=10_000)?,
             _ => load.rate = Some(words.number("a number of operations a second", 1..=1_000_000)?),
@@ -275,7 +275,7 @@ fn load(words: &mut Words<'_>) -> Parsed<Load> {
 fn measure(words: &mut Words<'_>) -> Parsed<Command> {
     let name = words.word("a name for the measurement")?.trim_end_matches(':').to_string();
     match load(words)? {
-        Load { lasts: None | Some(Duration::ZERO), .. } => Err(words.missing("`for` and a time above 0")),
+        Load { duration: None | Some(Duration::ZERO), .. } => Err(words.missing("`for` and a time above 0")),
         Load { reads: (0, _), .. } => Err(words.missing("a ratio with reads")),
         load => Ok(Command::Measure(Measure { name, load })),
     }
@@ -308,9 +308,9 @@ fn name(words: &mut Words<'_>, default: &str) -> Parsed<String> {
 
 impl fmt::Display for Load {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Load { clients, lasts, reads: (reads, writes), keys, rate } = self;
-        let (lasts, rate) = (option("for", lasts.map(Time)), option("rate", *rate));
-        write!(f, "{clients} clients{lasts} reads {reads}:{writes} keys {keys}{rate}")
+        let Load { clients, duration, reads: (reads, writes), keys, rate } = self;
+        let (duration, rate) = (option("for", duration.map(Time)), option("rate", *rate));
+        write!(f, "{clients} clients{duration} reads {reads}:{writes} keys {keys}{rate}")
     }
 }
 

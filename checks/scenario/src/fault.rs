@@ -49,7 +49,7 @@ pub enum Fault {
         /// Server.
         server: Target,
         /// Duration of the pause.
-        lasts: Duration,
+        duration: Duration,
     },
     /// Cuts all links between two sides.
     Partition {
@@ -212,7 +212,7 @@ pub const FAULTS: &[Form<Fault>] = &[
         Ok(Fault::CutPower(if words.take("all") { None } else { Some(words.target()?) }))
     }),
     Form("pause SERVER 500ms", "pauses a server", |words| {
-        Ok(Fault::Pause { server: words.target()?, lasts: words.time()? })
+        Ok(Fault::Pause { server: words.target()?, duration: words.time()? })
     }),
     Form(
         "partition n1 | n2,n3 [one-way]",
@@ -369,7 +369,7 @@ impl Fault {
             Fault::Kill(server) => one(server, &Injection::Kill),
             Fault::CutPower(Some(server)) => one(server, &Injection::CutPower),
             Fault::CutPower(None) => all.iter().copied().map(Injection::CutPower).collect(),
-            Fault::Pause { server, lasts } => one(server, &|server| Injection::Pause(server, *lasts)),
+            Fault::Pause { server, duration } => one(server, &|server| Injection::Pause(server, *duration)),
             Fault::Partition { from, to, is_one_way } => links(from, to, CUT, *is_one_way),
             Fault::Isolate(server) => {
                 let others = all.iter().copied().map(Target::Server).filter(|other| other != server);
@@ -472,7 +472,7 @@ impl fmt::Display for Fault {
             Fault::Start(None) => f.write_str("start all"),
             Fault::CutPower(Some(server)) => write!(f, "cut-power {server}"),
             Fault::CutPower(None) => f.write_str("cut-power all"),
-            Fault::Pause { server, lasts } => write!(f, "pause {server} {}", Time(*lasts)),
+            Fault::Pause { server, duration } => write!(f, "pause {server} {}", Time(*duration)),
             Fault::Partition { from, to, is_one_way } => {
                 write!(f, "partition {} | {}{}", list(from), list(to), one_way(*is_one_way))
             }

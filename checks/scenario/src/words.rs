@@ -123,8 +123,8 @@ impl<'a> Words<'a> {
 
     /// Parses a line, or its rest, by the one of `forms` whose verb comes next.
     pub fn form<T>(&mut self, what: &str, forms: &[Form<T>]) -> Parsed<T> {
-        let verbs: Vec<_> = forms.iter().map(|form| (form.verb(), form)).collect();
-        let Form(usage, _, parse) = self.choice(what, &verbs)?;
+        let commands: Vec<_> = forms.iter().map(|form| (form.verb(), form)).collect();
+        let Form(usage, _, parse) = self.choice(what, &commands)?;
         self.usage = usage;
         parse(self)
     }

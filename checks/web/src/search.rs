@@ -4,13 +4,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use raftlab_checker::execution::Execution;
 use raftlab_checker::gallery::{self, Counterexample};
 use raftlab_checker::search::{Plan, search};
-use raftlab_checker::story::Story;
 use raftlab_checker::trace::Trace;
 use raftlab_checker::{browse, explain, stream};
 use raftlab_core::Features;
-use raftlab_judge::journals::{self, make_story_readable};
+use raftlab_judge::journals::{self, decode_commands, describe_command};
 use raftlab_model::{Action, Bounds, Event, RaftModel, Server, Setup, at, label, node};
 use raftlab_runner::Journals;
 use raftlab_runner::record::Samples;
@@ -34,7 +34,7 @@ const PATH_BYTES_MAX: usize = 1000;
 
 /// An execution of the model without a rule.
 #[derive(Debug, Serialize)]
-pub struct Execution {
+pub struct ShownExecution {
     /// Events. The last one has the violation, if there is one.
     pub stream: Stream,
     /// [Path](browse::path) of the last state. `None` if the execution does not start with the session's servers.
@@ -48,7 +48,7 @@ pub struct Execution {
 pub struct Searched {
     /// The violation. If the search found none, this is the counterexample of the gallery, without a path: some rules
     /// matter only in a new cluster, for example while logs are empty.
-    pub execution: Execution,
+    pub execution: ShownExecution,
     /// True if the property holds in all states within the bounds.
     pub holds: bool,
     states: u64,
@@ -60,10 +60,10 @@ pub struct Searched {
 /// # Errors
 ///
 /// If there is none with this name.
-pub fn counterexample(rule: &str) -> Result<Execution, Refused> {
+pub fn counterexample(rule: &str) -> Result<ShownExecution, Refused> {
     let entry = gallery::find(rule)?;
-    let story = Trace::parse(entry.trace).and_then(|trace| trace.replay()).map_err(Refused::new)?;
-    Ok(execution(entry, &browse::model(entry.setup()), &story))
+    let execution = Trace::parse(entry.trace).and_then(|trace| trace.replay()).map_err(Refused::new)?;
+    Ok(show(entry, &browse::model(entry.setup()), &execution))
 }
 
 /// Searches for the shortest violation without this rule, from the end of a scenario.
@@ -78,8 +78,8 @@ pub fn violation(scenario: &str, rule: &str, cancel: &Cancel) -> Result<Searched
     let plan = Plan { timeout, max_memory, interrupt: Some(cancel.clone()), ..Plan::default() };
     let result = search(entry.name, setup.clone(), &plan, &|_| ())?;
     let execution = match &result.violation {
-        Some(violation) => execution(entry, &browse::model(setup), &violation.story),
-        None => Execution { path: None, ..counterexample(rule)? },
+        Some(violation) => show(entry, &browse::model(setup), &violation.execution),
+        None => ShownExecution { path: None, ..counterexample(rule)? },
     };
     let progress = &result.report.progress;
     let (states, seconds) = (progress.states, progress.elapsed.as_secs_f64());
@@ -91,14 +91,14 @@ pub fn violation(scenario: &str, rule: &str, cancel: &Cancel) -> Result<Searched
 /// # Errors
 ///
 /// If there is no such rule, the scenario cannot be played, or the path is too long or not possible.
-pub fn follow(scenario: &str, rule: &str, path: &str, cancel: &Cancel) -> Result<Execution, Refused> {
+pub fn follow(scenario: &str, rule: &str, path: &str, cancel: &Cancel) -> Result<ShownExecution, Refused> {
     if path.len() > PATH_BYTES_MAX {
         return Err(Refused::too_large());
     }
     let model = model(scenario, rule, cancel)?;
-    let story =
+    let execution =
         browse::follow(&model, path).ok_or_else(|| Refused::new(format!("{path} is not possible")))?;
-    Ok(execution(gallery::find(rule)?, &model, &story))
+    Ok(show(gallery::find(rule)?, &model, &execution))
 }
 
 /// Returns the model for browsing. It starts with a new cluster if the scenario is empty. If `rule` is empty, all rules
@@ -130,12 +130,12 @@ fn entries(servers: &[Server]) -> usize {
     servers.iter().map(entries).max().unwrap_or(0)
 }
 
-fn execution(entry: &Counterexample, model: &RaftModel, story: &Story) -> Execution {
-    let mut stream = entry.stream(story);
-    make_story_readable(&mut stream);
-    let path = browse::path(model, story.steps.iter().map(|step| step.label.clone())).ok();
-    let next = model.successors(story.last()).iter().map(|(action, _)| describe(action)).collect();
-    Execution { stream, path, next }
+fn show(entry: &Counterexample, model: &RaftModel, execution: &Execution) -> ShownExecution {
+    let mut stream = entry.stream(&Execution { describe: describe_command, ..execution.clone() });
+    decode_commands(&mut stream);
+    let path = browse::path(model, execution.steps.iter().map(|step| step.label.clone())).ok();
+    let next = model.successors(execution.last()).iter().map(|(action, _)| describe(action)).collect();
+    ShownExecution { stream, path, next }
 }
 
 /// Returns the server of a step, and a description.

@@ -2,15 +2,15 @@
 
 use raftlab_checker::gallery;
 use raftlab_web::Cancel;
-use raftlab_web::search::{Execution, counterexample, follow, violation};
+use raftlab_web::search::{ShownExecution, counterexample, follow, violation};
 
 /// Returns the property that is violated at the end of an execution which starts with the servers of its session.
-fn violated(execution: &Execution) -> Option<&str> {
+fn violated(execution: &ShownExecution) -> Option<&str> {
     execution.path.as_ref()?;
     Some(&execution.stream.events.last()?.violation.as_ref()?.property)
 }
 
-fn search(scenario: &str, rule: &str) -> Execution {
+fn search(scenario: &str, rule: &str) -> ShownExecution {
     violation(scenario, rule, &Cancel::default()).expect(scenario).execution
 }
 

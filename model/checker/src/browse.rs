@@ -6,7 +6,7 @@
 use raftlab_model::{RaftModel, Setup, label};
 use stateright::Model;
 
-use crate::story::Story;
+use crate::execution::Execution;
 
 /// Returns the model of a world for browsing: it has every step that changes something.
 pub fn model(setup: Setup) -> RaftModel {
@@ -19,22 +19,22 @@ pub fn model(setup: Setup) -> RaftModel {
 ///
 /// Returns the number of steps before the first one that is not possible.
 pub fn path(model: &RaftModel, labels: impl Iterator<Item = String>) -> Result<String, usize> {
-    let (mut world, mut places) = (model.initial(), vec!["/0".to_string()]);
+    let (mut state, mut places) = (model.initial(), vec!["/0".to_string()]);
     for (step, wanted) in labels.enumerate() {
-        let mut possible = model.next_steps(&world).into_iter().enumerate();
+        let mut possible = model.next_steps(&state).into_iter().enumerate();
         let (place, (_, next)) = possible.find(|(_, (action, _))| label(action) == wanted).ok_or(step)?;
         places.push(place.to_string());
-        world = next;
+        state = next;
     }
     Ok(places.join("/"))
 }
 
 /// Takes the steps of a path. Returns `None` if one is not possible.
-pub fn follow(model: &RaftModel, path: &str) -> Option<Story> {
-    let mut story = Story::at(model, model.initial());
+pub fn follow(model: &RaftModel, path: &str) -> Option<Execution> {
+    let mut execution = Execution::at(model, model.initial());
     for place in path.split('/').filter(|place| !place.is_empty()).skip(1) {
-        let (action, _) = model.next_steps(story.last()).into_iter().nth(place.parse().ok()?)?;
-        story.push(model, action)?;
+        let (action, _) = model.next_steps(execution.last()).into_iter().nth(place.parse().ok()?)?;
+        execution.push(model, action)?;
     }
-    Some(story)
+    Some(execution)
 }

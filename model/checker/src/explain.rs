@@ -2,7 +2,7 @@
 //!
 //! The server can be one of the model, or a real one that runs the same core.
 
-use raftlab_core::{AppendResult, Body, Index, LogId, Message, NodeId, Raft, Role};
+use raftlab_core::{Answer, AppendResult, Body, Change, Index, LogId, Message, NodeId, Raft, Role};
 use raftlab_model::{Event, Fault, Server, StepOutput, Tick};
 use raftlab_viewer::stream::Kind;
 
@@ -11,8 +11,24 @@ use raftlab_viewer::stream::Kind;
 pub struct Reason {
     /// A sentence that can follow "because", with the section of the paper.
     pub text: String,
+    /// Section that the reason is about, if any: `§5.2` of the paper, or `D 9.6` of the dissertation.
+    pub section: Option<&'static str>,
     /// True if the server had a choice, such as whether to grant a vote. Traces and pictures show only these reasons.
     pub is_decision: bool,
+}
+
+/// Creates a reason that follows a section. The other arguments are those of `format!`.
+macro_rules! cite {
+    ($section:expr, $($text:tt)*) => {
+        Reason { section: Some($section), ..Reason::plain(format!("{} ({})", format_args!($($text)*), $section)) }
+    };
+}
+
+/// Creates a reason that contradicts a section, because a rule is disabled.
+macro_rules! against {
+    ($section:expr, $($text:tt)*) => {
+        Reason { section: Some($section), ..Reason::plain(format!("{}, against {}", format_args!($($text)*), $section)) }
+    };
 }
 
 /// Returns the reasons for what a server did in one step. There is at least one.
@@ -22,10 +38,10 @@ pub fn explain(before: &Server, input: &Event, after: &Server, output: &StepOutp
     let (was, is) = (&before.raft, &after.raft);
     match input {
         Event::Deliver { from, message } => of_delivery(was, *from, message, after, output),
-        Event::Tick(Tick::Quorum) => vec![Reason::decision(of_quorum(was, is))],
-        Event::Tick(Tick::Sync) if is.commit() > was.commit() => vec![Reason::context(of_commit(after))],
-        Event::Tick(tick) => vec![Reason::context(of_tick(was, *tick, output))],
-        Event::Fault(fault) => vec![Reason::context(fault_words(was.id(), *fault).1.to_string())],
+        Event::Tick(Tick::Quorum) => vec![of_quorum(was, is).decided()],
+        Event::Tick(Tick::Sync) if is.commit() > was.commit() => vec![of_commit(after)],
+        Event::Tick(tick) => vec![of_tick(was, *tick, output)],
+        Event::Fault(fault) => vec![Reason::plain(fault_words(was.id(), *fault).1)],
     }
 }
 
@@ -42,14 +58,50 @@ pub fn describe(id: NodeId, input: &Event) -> (Kind, String) {
     }
 }
 
+/// Returns kind, description and reason of an operator's request to change the configuration at a real server.
+pub fn change(id: NodeId, change: &Change, answer: Option<Answer>) -> (Kind, String, Reason) {
+    request(id, &change.to_string(), "D 4.1", answer)
+}
+
+/// Returns kind, description and reason of an operator's request to transfer leadership at a real server.
+pub fn transfer(id: NodeId, to: NodeId, answer: Option<Answer>) -> (Kind, String, Reason) {
+    request(id, &format!("transfer leadership to {to}"), "D 3.10", answer)
+}
+
+fn request(
+    id: NodeId,
+    request: &str,
+    section: &'static str,
+    answer: Option<Answer>,
+) -> (Kind, String, Reason) {
+    let (kind, verb, reason) = match answer {
+        Some(Answer::Refused(refusal)) => (Kind::Refusal, "refuses to", cite!(section, "{refusal}")),
+        Some(Answer::NotLeader { .. }) => {
+            (Kind::Client, "refuses to", cite!(section, "{id} is not the leader"))
+        }
+        _ => (Kind::Client, "is asked to", cite!(section, "an operator asked for it")),
+    };
+    (kind, format!("{id} {verb} {request}"), reason)
+}
+
 impl Reason {
-    /// Creates a reason that is no decision.
-    pub(crate) fn context(text: String) -> Reason {
-        Reason { text, is_decision: false }
+    /// Returns the reason for the state in which a server starts.
+    pub fn of_start() -> Reason {
+        cite!("§5.1", "a server continues with the term, vote and log on its disk")
     }
 
-    fn decision(text: String) -> Reason {
-        Reason { text, is_decision: true }
+    /// Returns the reason for a commit whose step is not known.
+    pub fn of_unseen_commit() -> Reason {
+        cite!("§5.3", "a majority has it on disk")
+    }
+
+    /// Creates a reason that cites nothing, and is no decision.
+    pub(crate) fn plain(text: impl Into<String>) -> Reason {
+        Reason { text: text.into(), section: None, is_decision: false }
+    }
+
+    fn decided(self) -> Reason {
+        Reason { is_decision: true, ..self }
     }
 }
 
@@ -61,44 +113,45 @@ fn of_delivery(
     output: &StepOutput,
 ) -> Vec<Reason> {
     let (id, is, term) = (was.id(), &after.raft, after.raft.term());
-    let newer_term = (term > was.term())
-        .then(|| format!("{id} saw term {term}, newer than its own {} (§5.1)", was.term()));
+    let newer_term =
+        (term > was.term()).then(|| cite!("§5.1", "{id} saw term {term}, newer than its own {}", was.term()));
     let mut replies = output.sent.iter().filter(|(to, _)| *to == from).map(|(_, reply)| &reply.body);
     let refusal = replies.find_map(|reply| of_refusal(was, from, message, is, reply));
     let mut reasons = Vec::new();
     if refusal.is_some() && matches!(message.body, Body::RequestVote { .. }) {
-        reasons.extend(newer_term.clone().map(Reason::context));
+        reasons.extend(newer_term.clone());
     }
     // Entries are explained by what happens to the log, even if they bring a newer term.
     let is_append = matches!(message.body, Body::AppendEntries { .. });
     let decision =
         refusal.or_else(|| of_election(was, from, message, is)).or(newer_term.filter(|_| !is_append));
-    reasons.extend(decision.into_iter().chain(of_no_commit(was, message, is)).map(Reason::decision));
-    reasons.extend(of_vote(was, from, message, is).map(Reason::context));
+    reasons.extend(decision.into_iter().chain(of_no_commit(was, message, is)).map(Reason::decided));
+    reasons.extend(of_vote(was, from, message, is));
     if reasons.is_empty() {
-        reasons.push(Reason::context(of_message(was, from, message, after)));
+        reasons.push(of_message(was, from, message, after));
     }
     let campaigned = matches!(was.role(), Role::Candidate { .. } | Role::PreCandidate { .. });
     if is_append && campaigned && is.leader() == Some(from) && term == was.term() {
-        reasons.insert(0, Reason::context(format!("{from} leads term {term} (§5.2)")));
+        reasons.insert(0, cite!("§5.2", "{from} leads term {term}"));
         reasons.dedup();
     }
     reasons
 }
 
 /// Explains why a server refuses a request. Returns `None` if `reply` is no refusal.
-fn of_refusal(was: &Raft, from: NodeId, request: &Message, is: &Raft, reply: &Body) -> Option<String> {
+fn of_refusal(was: &Raft, from: NodeId, request: &Message, is: &Raft, reply: &Body) -> Option<Reason> {
     let (id, term, end) = (was.id(), is.term(), was.log().last());
     Some(match (&request.body, reply) {
         (_, Body::NewerTerm) => {
-            format!("{id} is in term {term}, but the request of {from} is from term {} (§5.1)", request.term)
+            cite!("§5.1", "{id} is in term {term}, but the request of {from} is from term {}", request.term)
         }
         (Body::RequestVote { last, .. }, Body::VoteReply { granted: false }) => match is.voted_for() {
             Some(vote) if vote != from && was.term() == term => {
-                format!("{id} did not grant: it voted for {vote} in term {term} (§5.2)")
+                cite!("§5.2", "{id} did not grant: it voted for {vote} in term {term}")
             }
-            _ => format!(
-                "{id} did not grant: its log ends in {end}, newer than the candidate's {last} (§5.4.1)"
+            _ => cite!(
+                "§5.4.1",
+                "{id} did not grant: its log ends in {end}, newer than the candidate's {last}"
             ),
         },
         (
@@ -107,55 +160,55 @@ fn of_refusal(was: &Raft, from: NodeId, request: &Message, is: &Raft, reply: &Bo
         ) => {
             let held = was.log().term_at(prev.index).map(|term| LogId::new(term, prev.index).to_string());
             let held = held.as_deref().unwrap_or("nothing");
-            format!("{id} did not append: at index {} it holds {held}, not {prev} (§5.3)", prev.index)
+            cite!("§5.3", "{id} did not append: at index {} it holds {held}, not {prev}", prev.index)
         }
         (Body::PreVote { last }, Body::PreVoteReply { granted: false, .. }) => match was.leader() {
-            Some(leader) if leader == id => format!("{id} refuses the pre-vote: it is the leader (D 9.6)"),
+            Some(leader) if leader == id => cite!("D 9.6", "{id} refuses the pre-vote: it is the leader"),
             Some(leader) if *last >= end => {
-                format!("{id} refuses the pre-vote: it hears from {leader} (D 9.6)")
+                cite!("D 9.6", "{id} refuses the pre-vote: it hears from {leader}")
             }
-            _ => format!("{id} would not vote for {from}: its log ends in {end} (D 9.6)"),
+            _ => cite!("D 9.6", "{id} would not vote for {from}: its log ends in {end}"),
         },
         _ => return None,
     })
 }
 
 /// Explains why a message makes a server start, win or ignore an election.
-fn of_election(was: &Raft, from: NodeId, message: &Message, is: &Raft) -> Option<String> {
+fn of_election(was: &Raft, from: NodeId, message: &Message, is: &Raft) -> Option<Reason> {
     let (id, term) = (was.id(), is.term());
     Some(match message.body {
         Body::RequestVote { .. } if message.term > was.term() && term == was.term() => {
             let whom = was.leader().map_or("a leader".to_string(), |leader| leader.to_string());
-            format!("{id} ignores the vote request: it may still follow {whom} (D 4.2.3, 6.4.1)")
+            let reason = cite!("D 4.2.3, 6.4.1", "{id} ignores the vote request: it may still follow {whom}");
+            Reason { section: Some("D 4.2.3"), ..reason }
         }
         Body::PreVoteReply { granted: true, .. } if term > was.term() => {
-            format!("{id} would get the votes of a majority, and starts an election in term {term} (D 9.6)")
+            cite!("D 9.6", "{id} would get the votes of a majority, and starts an election in term {term}")
         }
         Body::VoteReply { granted: true } if is.is_leader() && !was.is_leader() => {
-            format!("{id} has the votes of a majority in term {term} (§5.2)")
+            cite!("§5.2", "{id} has the votes of a majority in term {term}")
         }
         Body::TimeoutNow if term > was.term() => {
-            format!("{id} has the whole log of {from}, and is asked to take over (D 3.10)")
+            cite!("D 3.10", "{id} has the whole log of {from}, and is asked to take over")
         }
         _ => return None,
     })
 }
 
 /// Explains why a leader does not commit an entry that a majority has stored (Figure 8).
-fn of_no_commit(was: &Raft, message: &Message, is: &Raft) -> Option<String> {
+fn of_no_commit(was: &Raft, message: &Message, is: &Raft) -> Option<Reason> {
     let Body::AppendReply { answer: AppendResult::Accepted { matched }, .. } = message.body else {
         return None;
     };
     let (id, term, current) = (is.id(), is.log().term_at(matched)?, is.term());
     let waits = is.is_leader() && is.commit() < matched && was.commit() == is.commit() && term < current;
-    waits.then_some(format!(
-        "{id} does not commit index {matched}: the entry is from term {term}, and only entries from its own term \
-         {current} are committed by counting replicas (§5.4.2)"
+    waits.then(|| cite!("§5.4.2", "{id} does not commit index {matched}: the entry is from term {term}, and only entries from its own term \
+         {current} are committed by counting replicas"
     ))
 }
 
 /// Explains why a server votes for a candidate. Returns `None` if it does not.
-fn of_vote(was: &Raft, from: NodeId, message: &Message, is: &Raft) -> Option<String> {
+fn of_vote(was: &Raft, from: NodeId, message: &Message, is: &Raft) -> Option<Reason> {
     let Body::RequestVote { last, .. } = &message.body else { return None };
     let (id, term, end) = (was.id(), is.term(), was.log().last());
     let earlier = was.voted_for().filter(|_| was.term() == term);
@@ -163,21 +216,23 @@ fn of_vote(was: &Raft, from: NodeId, message: &Message, is: &Raft) -> Option<Str
         return None;
     }
     Some(match earlier {
-        Some(vote) => format!("{id} ignores that it has voted for {vote} in term {term}, against §5.2"),
-        None if *last < end => format!(
-            "{id} ignores that its own log ends in {end}, newer than the candidate's {last}, against §5.4.1"
+        Some(vote) => against!("§5.2", "{id} ignores that it has voted for {vote} in term {term}"),
+        None if *last < end => against!(
+            "§5.4.1",
+            "{id} ignores that its own log ends in {end}, newer than the candidate's {last}"
         ),
-        None => format!(
-            "{id} knows of no other vote in term {term}, and the candidate's log is not older (§5.4.1)"
+        None => cite!(
+            "§5.4.1",
+            "{id} knows of no other vote in term {term}, and the candidate's log is not older"
         ),
     })
 }
 
 /// Explains a message about which the server has nothing to decide.
-fn of_message(was: &Raft, from: NodeId, message: &Message, after: &Server) -> String {
+fn of_message(was: &Raft, from: NodeId, message: &Message, after: &Server) -> Reason {
     let (id, is, term) = (was.id(), &after.raft, was.term());
     if message.term < term && was == is {
-        return format!("the message is from term {}, and {id} is in term {term} (§5.1)", message.term);
+        return cite!("§5.1", "the message is from term {}, and {id} is in term {term}", message.term);
     }
     match &message.body {
         Body::AppendEntries { prev, entries, .. } => {
@@ -186,49 +241,49 @@ fn of_message(was: &Raft, from: NodeId, message: &Message, after: &Server) -> St
             match conflicting {
                 Some(entry) if entry.id.index > is.log().base().index => {
                     let LogId { index, term } = entry.id;
-                    format!("entry {index} of term {term} conflicts with the log of the leader {from} (§5.3)")
+                    cite!("§5.3", "entry {index} of term {term} conflicts with the log of the leader {from}")
                 }
                 _ if is.commit() > was.commit() && entries.is_empty() => {
-                    format!("the leader {from} has committed index {} (§5.3)", is.commit())
+                    cite!("§5.3", "the leader {from} has committed index {}", is.commit())
                 }
-                _ if entries.is_empty() => format!("{from} leads term {} (§5.2)", message.term),
-                _ if prev.index == Index(0) => format!("{from} sends its log from the start (§5.3)"),
-                _ => format!("the logs of {from} and {id} match up to index {} (§5.3)", prev.index),
+                _ if entries.is_empty() => cite!("§5.2", "{from} leads term {}", message.term),
+                _ if prev.index == Index(0) => cite!("§5.3", "{from} sends its log from the start"),
+                _ => cite!("§5.3", "the logs of {from} and {id} match up to index {}", prev.index),
             }
         }
         Body::AppendReply { answer: AppendResult::Accepted { .. }, .. } if is.commit() > was.commit() => {
             of_commit(after)
         }
         Body::AppendReply { answer: AppendResult::Accepted { matched }, .. } => {
-            format!("{from} has the log up to index {matched} on its disk (§5.3)")
+            cite!("§5.3", "{from} has the log up to index {matched} on its disk")
         }
         Body::AppendReply { answer: AppendResult::Rejected { .. }, .. } => {
-            format!("{from} lacks the entry before the new ones, and needs earlier ones (§5.3)")
+            cite!("§5.3", "{from} lacks the entry before the new ones, and needs earlier ones")
         }
         Body::VoteReply { granted: true } | Body::PreVoteReply { granted: true, .. } => {
-            format!("{id} needs {} votes (§5.2)", is.membership().voters().majority())
+            cite!("§5.2", "{id} needs {} votes", is.membership().voters().majority())
         }
         Body::VoteReply { .. } | Body::PreVoteReply { .. } => {
-            format!("{from} does not grant its vote (§5.2)")
+            cite!("§5.2", "{from} does not grant its vote")
         }
         Body::PreVote { .. } => {
-            format!("{id} hears from no leader, and the log of {from} is not older (D 9.6)")
+            cite!("D 9.6", "{id} hears from no leader, and the log of {from} is not older")
         }
         Body::InstallSnapshot { last, .. }
             if was.log().contains(*last) && was.log().last() > *last && is.log().last() <= *last =>
         {
-            format!("{id} deletes its entries after {last}, against §7")
+            against!("§7", "{id} deletes its entries after {last}")
         }
-        Body::InstallSnapshot { .. } => format!("{from} has compacted the entries that {id} needs (§7)"),
-        Body::SnapshotReply { .. } => format!("{from} waits for the rest of the snapshot (§7)"),
+        Body::InstallSnapshot { .. } => cite!("§7", "{from} has compacted the entries that {id} needs"),
+        Body::SnapshotReply { .. } => cite!("§7", "{from} waits for the rest of the snapshot"),
         Body::RequestVote { .. } | Body::TimeoutNow | Body::NewerTerm => {
-            format!("{id} is in term {term} (§5.1)")
+            cite!("§5.1", "{id} is in term {term}")
         }
     }
 }
 
 /// Explains why a leader advances commitIndex.
-fn of_commit(leader: &Server) -> String {
+fn of_commit(leader: &Server) -> Reason {
     let raft = &leader.raft;
     let (id, commit, voters) = (raft.id(), raft.commit(), raft.membership().voters());
     let has = |voter: &NodeId| match raft.role() {
@@ -239,70 +294,73 @@ fn of_commit(leader: &Server) -> String {
     let disks = format!("{id} counts {counted} of {} disks with index {commit}", voters.len());
     let entry = raft.log().get(commit);
     match entry {
-        Some(entry) if entry.id.term < raft.term() => format!(
-            "{disks}, and ignores that the entry is from term {} and not from its own term {}, against §5.4.2",
+        Some(entry) if entry.id.term < raft.term() => against!(
+            "§5.4.2",
+            "{disks}, and ignores that the entry is from term {} and not from its own term {}",
             entry.id.term,
             raft.term()
         ),
         Some(entry) if has(&id) && !leader.observed().has_durable(entry) => {
-            format!("{disks}, and ignores that its own disk does not have it yet, against D 10.2.1")
+            against!("D 10.2.1", "{disks}, and ignores that its own disk does not have it yet")
         }
         _ if counted < voters.majority() => {
-            format!("{disks}, and ignores that this is no majority, against §5.3")
+            against!("§5.3", "{disks}, and ignores that this is no majority")
         }
-        _ => format!("{disks} (§5.3)"),
+        _ => cite!("§5.3", "{disks}"),
     }
 }
 
-fn of_tick(was: &Raft, tick: Tick, output: &StepOutput) -> String {
+fn of_tick(was: &Raft, tick: Tick, output: &StepOutput) -> Reason {
     let id = was.id();
     match tick {
-        Tick::Election => format!("{id} has not heard from a leader for an election timeout (§5.2)"),
-        Tick::Heartbeat => "followers that hear from no leader start an election (§5.2)".to_string(),
-        Tick::Retry | Tick::RetryUnsent => "messages can be lost (§5.3)".to_string(),
-        Tick::Contact => "no message arrived for the minimum election timeout (D 4.2.3)".to_string(),
-        Tick::Quorum => "a leader without a majority must step down (D 6.2)".to_string(),
-        Tick::Transfer(_) | Tick::Change(_) => "an operator asked for it".to_string(),
-        Tick::Abandon => "the new leader was not elected in time (D 3.10)".to_string(),
-        Tick::Compact => format!("the state machine of {id} has applied these entries (§7)"),
+        Tick::Election => cite!("§5.2", "{id} has not heard from a leader for an election timeout"),
+        Tick::Heartbeat => cite!("§5.2", "followers that hear from no leader start an election"),
+        Tick::Retry | Tick::RetryUnsent => cite!("§5.3", "messages can be lost"),
+        Tick::Contact => cite!("D 4.2.3", "no message arrived for the minimum election timeout"),
+        Tick::Quorum => cite!("D 6.2", "a leader without a majority must step down"),
+        Tick::Transfer(_) | Tick::Change(_) => Reason::plain("an operator asked for it"),
+        Tick::Abandon => cite!("D 3.10", "the new leader was not elected in time"),
+        Tick::Compact => cite!("§7", "the state machine of {id} has applied these entries"),
         Tick::Propose | Tick::Read(_) if !was.is_leader() => match was.leader() {
-            Some(leader) => format!("{id} is not the leader, and names {leader} (§8)"),
-            None => format!("{id} is not the leader, and knows of none (§8)"),
+            Some(leader) => cite!("§8", "{id} is not the leader, and names {leader}"),
+            None => cite!("§8", "{id} is not the leader, and knows of none"),
         },
-        Tick::Propose => format!("{id} leads, and accepts commands (§5.3)"),
-        Tick::Resend(_) => "the client got no response (§8)".to_string(),
-        Tick::Read(_) => format!("{id} leads, and accepts reads (§8)"),
-        Tick::Clock => "time passes".to_string(),
+        Tick::Propose => cite!("§5.3", "{id} leads, and accepts commands"),
+        Tick::Resend(_) => cite!("§8", "the client got no response"),
+        Tick::Read(_) => cite!("§8", "{id} leads, and accepts reads"),
+        Tick::Clock => Reason::plain("time passes"),
         Tick::Sync => match output.sent.first().map(|(_, message)| &message.body) {
             Some(Body::RequestVote { .. }) => {
-                format!("{id} requests votes once its own vote is on disk (§5.2)")
+                cite!("§5.2", "{id} requests votes once its own vote is on disk")
             }
-            Some(Body::VoteReply { .. }) => format!("{id} answers once its term and vote are on disk (§5.1)"),
+            Some(Body::VoteReply { .. }) => cite!("§5.1", "{id} answers once its term and vote are on disk"),
             Some(Body::AppendReply { .. }) => {
-                format!("{id} acknowledges entries once they are on disk (§5.3)")
+                cite!("§5.3", "{id} acknowledges entries once they are on disk")
             }
-            _ => "what is on disk survives a crash (§5.1)".to_string(),
+            _ => cite!("§5.1", "what is on disk survives a crash"),
         },
-        Tick::Grant => format!("{id} had checked the candidate's log before"),
+        Tick::Grant => Reason::plain(format!("{id} had checked the candidate's log before")),
     }
 }
 
 /// Explains why a leader stays leader or steps down after it has counted the voters that it hears from.
-fn of_quorum(was: &Raft, is: &Raft) -> String {
-    let Role::Leader { own_match, quorum, .. } = was.role() else { return String::new() };
+fn of_quorum(was: &Raft, is: &Raft) -> Reason {
+    let Role::Leader { own_match, quorum, .. } = was.role() else { return Reason::plain("") };
     let (id, voters) = (was.id(), was.membership().voters());
     if let Some(awaited) = quorum.awaited.filter(|awaited| awaited > own_match && !is.is_leader()) {
-        return format!(
-            "{id} is still waiting for its own disk, which has reached {own_match} and not {awaited}: it steps down \
-             (D 6.2, 10.2.1)"
+        let reason = cite!(
+            "D 6.2, 10.2.1",
+            "{id} is still waiting for its own disk, which has reached {own_match} and not {awaited}: it steps down"
         );
+        return Reason { section: Some("D 6.2"), ..reason };
     }
     let heard = voters.iter().filter(|voter| quorum.heard.contains(voter)).map(|voter| voter.to_string());
     let heard = heard.reduce(|all, voter| all + " and " + &voter).unwrap_or("no other server".to_string());
     let (all, needs) = (voters.len(), voters.majority());
     let stays = if is.is_leader() { "stays leader" } else { "steps down" };
-    format!(
-        "{id} has heard from {heard}, and needs {needs} of {all} voters, itself included: it {stays} (D 6.2)"
+    cite!(
+        "D 6.2",
+        "{id} has heard from {heard}, and needs {needs} of {all} voters, itself included: it {stays}"
     )
 }
 

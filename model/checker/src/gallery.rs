@@ -48,6 +48,7 @@ mod code;
 mod entry;
 mod experiment;
 mod index;
+mod searched;
 mod unreachable;
 
 use std::sync::LazyLock;
@@ -58,11 +59,13 @@ use raftlab_units::suggest::unknown;
 use raftlab_viewer::Verdict;
 use raftlab_viewer::stream::{Detail, Stream};
 
-use crate::story::Story;
+use crate::execution::Execution;
+use crate::search::counted;
 use crate::trace::Trace;
 pub use code::{Code, code};
 pub use experiment::{Experiment, first_violated};
 pub use index::index;
+pub use searched::{End, Searched};
 pub use unreachable::UNREACHABLE;
 
 /// Name and text of each trace in `counterexamples/`, sorted by name.
@@ -137,17 +140,18 @@ pub fn find(name: &str) -> Result<&'static Counterexample, Failure> {
 }
 
 impl Trace {
-    /// Returns the stream of `story`, which is the [replay](Trace::replay) of this trace, with what the header says.
-    pub fn stream(&self, story: &Story) -> Stream {
+    /// Returns the stream of `execution`, which is the [replay](Trace::replay) of this trace, with what the header says.
+    pub fn stream(&self, execution: &Execution) -> Stream {
         let mut stream = match named(self.name("rule")) {
-            Some(entry) => entry.stream(story),
-            None => story.stream(&self.title, self.property().ok()),
+            Some(entry) => entry.stream(execution),
+            None => execution.stream(&self.title, self.property().ok()),
         };
         (stream.title, stream.summary[0]) = (self.title.clone(), self.title.clone());
-        if let [experiment::EXHAUSTED, states, ..] = self.name("rule on").split(" · ").collect::<Vec<_>>()[..]
+        if let Some(Searched { end: End::Exhausted, states, full_states, .. }) =
+            Searched::parse(self, "rule on")
             && let Some(last) = stream.summary.last_mut()
         {
-            *last = format!("{last} With it, it holds in all {states}.");
+            *last = format!("{last} With it, it holds in all {}.", counted(states, full_states));
         }
         let lines = self.facts.iter().map(|(key, value)| format!("{key:9} {value}")).collect();
         stream.details.push(Detail::new("About this trace", lines));
@@ -158,13 +162,13 @@ impl Trace {
 impl Counterexample {
     /// Returns the stream of an execution without this rule. It says whether the property is violated at the end, and
     /// what happens next.
-    pub fn stream(&self, story: &Story) -> Stream {
+    pub fn stream(&self, execution: &Execution) -> Stream {
         let Counterexample { title, section, statement, property, next, .. } = self;
-        let mut stream = story.stream(title, Some(self.violated));
+        let mut stream = execution.stream(title, Some(self.violated));
         let mut result = format!("“{property}” still holds.");
         if let Some(badge) = &mut stream.verdict {
             badge.name = Verdict::ViolatedAsExpected;
-            result = format!("Without it, “{property}” is violated after {} steps.", story.steps.len());
+            result = format!("Without it, “{property}” is violated after {} steps.", execution.steps.len());
         }
         let marked = stream.events.last_mut().and_then(|last| Some(&mut last.violation.as_mut()?.text));
         for text in marked.into_iter().chain(&mut stream.ending).filter(|_| !next.is_empty()) {

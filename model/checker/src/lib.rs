@@ -8,18 +8,18 @@
 //! | [`catalogue`] | the checks: small clusters, and what a search of them must show |
 //! | [`gallery`] | the rules of Raft that can be disabled, and what breaks without each of them |
 //! | [`search`], [`walk`], [`mod@shrink`] | exhaustive search, random walks, and how to shorten what they find |
-//! | [`story`], [`trace`] | one execution, step by step, and the file that records it |
+//! | [`execution`], [`trace`] | one execution, step by step, and the file that records it |
 //! | [`browse`] | executions that a person chooses, step by step |
 //! | [`explain`], [`stream`] | a step in plain words, and an execution as the events that the viewer draws |
 
 pub mod browse;
 pub mod catalogue;
+pub mod execution;
 pub mod explain;
 pub mod gallery;
 pub mod memory;
 pub mod search;
 pub mod shrink;
-pub mod story;
 pub mod stream;
 pub mod trace;
 pub mod walk;

@@ -18,7 +18,7 @@ use raftlab_units::format::grouped;
 use raftlab_viewer::Verdict;
 use tracing::{info, info_span};
 
-use crate::story::Story;
+use crate::execution::Execution;
 
 /// A search engine.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -86,7 +86,7 @@ pub struct Violation {
     /// Violated property.
     pub property: &'static Property,
     /// Execution that violates it.
-    pub story: Story,
+    pub execution: Execution,
     /// Description of the violation in the last state.
     pub why: String,
     /// True if no shorter execution violates the property.
@@ -134,10 +134,11 @@ impl Violation {
         actions: Vec<Action>,
         shortest: bool,
     ) -> Result<Violation, Failure> {
-        let confirmed = Story::of(model, actions).and_then(|story| Some((story.violation(property)?, story)));
-        let (why, story) =
+        let confirmed = Execution::of(model, actions)
+            .and_then(|execution| Some((execution.violation(property)?, execution)));
+        let (why, execution) =
             confirmed.ok_or_else(|| failed(format!("a replay does not violate `{}`", property.name)))?;
-        Ok(Violation { property, story, why, shortest })
+        Ok(Violation { property, execution, why, shortest })
     }
 }
 

@@ -4,17 +4,18 @@
 
 use std::collections::BTreeMap;
 
-use raftlab_core::{self as core, AppendResult, Body, Entry, NodeId, Payload};
-use raftlab_model::{self as model, Action, Check, Property, Sent, Server, World, node};
+use raftlab_core::{self as core, AppendResult, Body, Command, Entry, NodeId, Payload};
+use raftlab_model::{self as model, Action, Check, Property, Sent, Server, State, node};
 use raftlab_viewer::Verdict;
 use raftlab_viewer::stream::{
-    Badge, Detail, Disk, Event, Kind, LogEntry, Mark, Message, Role, SCHEMA, ServerState, Stream, Violation,
+    Badge, Detail, Disk, EntryKind, Event, Kind, LogEntry, Mark, Message, Progress, Role, SCHEMA,
+    ServerState, Stream, Violation,
 };
 
-use crate::explain::describe;
-use crate::story::{Story, server};
+use crate::execution::{Execution, server};
+use crate::explain::{self, Reason};
 
-impl Story {
+impl Execution {
     /// Returns the execution as a stream. If its last state violates `property`, the stream says how.
     pub fn stream(&self, title: &str, property: Option<&Property>) -> Stream {
         let mut stream = Stream {
@@ -22,7 +23,7 @@ impl Story {
             title: title.to_string(),
             summary: vec![title.to_string()],
             servers: self.initial.servers().iter().map(|server| server.raft.id().to_string()).collect(),
-            initial: states(&self.initial),
+            initial: self.states(&self.initial),
             ..Stream::default()
         };
         // A message that arrives or is lost is the last equal one that was sent.
@@ -53,22 +54,21 @@ impl Story {
     /// Returns the event of step `at`, without its messages.
     fn event(&self, at: usize) -> Event {
         let (step, before) = (&self.steps[at], self.before(at));
-        let (old, mut after) = (states(before), states(&step.after));
+        let (old, mut after) = (self.states(before), self.states(&step.after));
         after.retain(|name, state| old[name] != *state);
         let output = self.record(at).into_iter().map(|line| format!("  {line}"));
         let mut event = Event {
             at: at as u64 + 1,
             kind: Kind::Drop,
             label: step.label.clone(),
-            because: step.reasons.iter().map(|reason| reason.text.clone()).collect(),
             decisions: step.decisions().map(String::from).collect(),
             output: [format!("> {}", step.label)].into_iter().chain(output).collect(),
             after,
-            ..Event::default()
+            ..explained(&step.reasons)
         };
         let Some((id, input)) = &step.at else { return event };
         let (was, is) = (server(before, *id), server(&step.after, *id));
-        (event.kind, event.label) = describe(*id, input);
+        (event.kind, event.label) = explain::describe(*id, input);
         event.server = Some(id.to_string());
         event.notation = Some(match input {
             model::Event::Deliver { from, message } => Sent { from: *from, to: *id, message }.to_string(),
@@ -90,11 +90,14 @@ impl Story {
     /// Adds the violation of `property` in the last state, if there is one. That can be the initial state.
     fn add_violation(&self, stream: &mut Stream, property: &Property) {
         let Some(why) = self.violation(property) else { return };
-        let mut violation = Violation::new(property.name, why.clone(), &stream.servers);
+        let last = self.steps.last().and_then(|step| step.at.as_ref()).map(|(id, _)| vec![*id]);
+        let involved = property.violating_pair(&self.last().servers()).map(Vec::from).or(last);
+        let servers = involved.iter().flatten().map(ToString::to_string).collect();
+        let mut violation = Violation { property: property.name.to_string(), text: why.clone(), servers };
         if let Check::Liveness(schedule) = property.check
             && let Err((end, timeline)) = schedule.run(&self.last().servers())
         {
-            violation = Violation::new(property.name, format!("from here on, {end}"), &[]);
+            (violation.text, violation.servers) = (format!("from here on, {end}"), Vec::new());
             stream.details.push(Detail::new("After the last step", timeline));
         }
         if let Some(last) = stream.events.last_mut() {
@@ -104,22 +107,35 @@ impl Story {
         stream.summary.push(format!("{why}."));
         stream.ending = Some(why);
     }
+
+    /// Returns the states of all servers, by name, with their whole logs.
+    pub fn states(&self, state: &State) -> BTreeMap<String, ServerState> {
+        let named = |server: &Server| {
+            let mut shown = recent_state(server, usize::MAX, self.describe);
+            shown.disk.log = server.disk.log.to_string();
+            (server.raft.id().to_string(), shown)
+        };
+        state.servers().into_iter().map(named).collect()
+    }
 }
 
-/// Returns the states of all servers, by name, with their whole logs.
-pub fn states(world: &World) -> BTreeMap<String, ServerState> {
-    let named = |server: &Server| {
-        let mut state = recent_state(server, usize::MAX, Payload::to_string);
-        state.disk.log = server.disk.log.to_string();
-        (server.raft.id().to_string(), state)
-    };
-    world.servers().into_iter().map(named).collect()
+/// Returns an event that has only these reasons.
+pub fn explained(reasons: &[Reason]) -> Event {
+    Event {
+        because: reasons.iter().map(|reason| reason.text.clone()).collect(),
+        sections: reasons.iter().filter_map(|reason| reason.section).map(String::from).collect(),
+        ..Event::default()
+    }
 }
 
 /// Returns the state of a running server with a shortened log: the newest `entries_max` entries, plus the first
-/// uncommitted one, which may still be truncated. Of the log on disk, only the last entry is included. `value`
-/// describes the content of an entry.
-pub fn recent_state(server: &Server, entries_max: usize, value: impl Fn(&Payload) -> String) -> ServerState {
+/// uncommitted one, which may still be truncated. Of the log on disk, only the last entry is included. `describe`
+/// returns the kind and the text of a command.
+pub fn recent_state(
+    server: &Server,
+    entries_max: usize,
+    describe: impl Fn(&Command) -> (EntryKind, String),
+) -> ServerState {
     let raft = &server.raft;
     let name = |id: NodeId| id.to_string();
     let votes = match raft.role() {
@@ -129,7 +145,10 @@ pub fn recent_state(server: &Server, entries_max: usize, value: impl Fn(&Payload
         _ => Vec::new(),
     };
     let peers = raft.peers();
-    let progress = peers.filter_map(|peer| Some((name(peer), raft.progress(peer)?.to_string())));
+    let progress = peers.filter_map(|peer| {
+        let progress = raft.progress(peer)?;
+        Some((name(peer), Progress::new(progress.match_index.0, progress.next_index.0)))
+    });
     let entries = raft.log().entries();
     let shown = &entries[entries.len().saturating_sub(entries_max)..];
     let is_older = |entry: &&Entry| shown.first().is_some_and(|first| entry.id.index < first.id.index);
@@ -138,7 +157,12 @@ pub fn recent_state(server: &Server, entries_max: usize, value: impl Fn(&Payload
     let uncommitted = raft.log().after(raft.commit(), usize::from(knows_commit)).iter().filter(is_older);
     let log_entry = |entry: &Entry| {
         let durable = server.observed().has_durable(entry);
-        LogEntry { index: entry.id.index.0, term: entry.id.term.0, value: value(&entry.payload), durable }
+        let (kind, value) = match &entry.payload {
+            Payload::Command(command) => describe(command),
+            Payload::Noop => (EntryKind::NoOp, entry.payload.to_string()),
+            Payload::Membership(members) => (EntryKind::Configuration, members.to_string()),
+        };
+        LogEntry { index: entry.id.index.0, term: entry.id.term.0, kind, value, durable }
     };
     let executed = server.machine.iter().flat_map(|machine| &machine.executed);
     ServerState {
@@ -164,6 +188,7 @@ pub fn recent_state(server: &Server, entries_max: usize, value: impl Fn(&Payload
         broken: server.violation.as_ref().map(|broken| format!("{}: {}", broken.property, broken.why)),
         snapshot: raft.snapshot().map(|snapshot| snapshot.last.index.0),
         members: Some(raft.membership().to_string()),
+        voters: raft.membership().voters().iter().map(name).collect(),
         ..ServerState::default()
     }
 }

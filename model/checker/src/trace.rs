@@ -10,9 +10,9 @@ use std::fmt;
 use raftlab_model::{Bounds, Property, RaftModel, Setup};
 use raftlab_units::{Failure, suggest};
 
+use crate::execution::{Execution, Step};
 use crate::gallery;
 use crate::search::Violation;
-use crate::story::{Step, Story};
 
 /// Version of the format. Traces with another version are rejected.
 pub const FORMAT: &str = "1";
@@ -166,25 +166,25 @@ impl Trace {
     /// # Errors
     ///
     /// Fails at the first difference.
-    pub fn replay(&self) -> Result<Story, TraceError> {
+    pub fn replay(&self) -> Result<Execution, TraceError> {
         let (model, property) = (RaftModel::new(self.setup()?), self.property()?);
-        let (mut story, name) = (Story::at(&model, model.initial()), property.name);
+        let (mut execution, name) = (Execution::at(&model, model.initial()), property.name);
         for step in &self.steps {
-            if let Some(why) = story.violation(property) {
+            if let Some(why) = execution.violation(property) {
                 let reason = format!(
                     "`{name}` must be violated only at the end, but is violated before this step: {why}"
                 );
                 return Err(TraceError::new(step.line, reason));
             }
-            take(&model, &mut story, step)?;
+            take(&model, &mut execution, step)?;
         }
         let end = self.steps.last().map_or(1, |step| step.line + step.output.len() + 1);
-        match story.violation(property) {
+        match execution.violation(property) {
             None => Err(TraceError::new(end, format!("`{name}` is not violated at the end"))),
             Some(why) if why != self.why => {
                 Err(TraceError::new(end, format!("the violation at the end is now: {why}")))
             }
-            Some(_) => Ok(story),
+            Some(_) => Ok(execution),
         }
     }
 
@@ -204,7 +204,7 @@ impl Trace {
             ("rule", rule.to_string()),
             ("violates", property.name.to_string()),
             ("bounds", bounds.to_string()),
-            ("found", format!("{found} · {} steps", violation.story.steps.len())),
+            ("found", format!("{found} · {} steps", violation.execution.steps.len())),
         ];
         let mut trace = Trace {
             title: format!("{} is violated: {}.", property.name, property.statement),
@@ -214,9 +214,10 @@ impl Trace {
         };
         let bug = |error| Failure::internal(format!("the replay of a new counterexample failed: {error}"));
         let model = RaftModel::new(trace.setup().map_err(bug)?);
-        let actions = violation.story.steps.iter().map(|step| step.action.clone());
-        if let Some(story) = Story::of(&model, actions) {
-            (trace.steps, trace.why) = (record(&story), story.violation(property).unwrap_or_default());
+        let actions = violation.execution.steps.iter().map(|step| step.action.clone());
+        if let Some(execution) = Execution::of(&model, actions) {
+            (trace.steps, trace.why) =
+                (record(&execution), execution.violation(property).unwrap_or_default());
         }
         trace.replay().map_err(bug)?;
         Ok(trace)
@@ -224,18 +225,18 @@ impl Trace {
 }
 
 /// Converts the steps of an execution to steps of a trace.
-pub(crate) fn record(story: &Story) -> Vec<Recorded> {
+pub(crate) fn record(execution: &Execution) -> Vec<Recorded> {
     let recorded = |(at, step): (usize, &Step)| Recorded {
         label: step.label.clone(),
-        output: story.record(at),
+        output: execution.record(at),
         line: 0,
     };
-    story.steps.iter().enumerate().map(recorded).collect()
+    execution.steps.iter().enumerate().map(recorded).collect()
 }
 
-/// Adds the step with the recorded label to `story`, and compares its output with the recorded one.
-fn take(model: &RaftModel, story: &mut Story, step: &Recorded) -> Result<(), TraceError> {
-    let possible = model.successors(story.last());
+/// Adds the step with the recorded label to `execution`, and compares its output with the recorded one.
+fn take(model: &RaftModel, execution: &mut Execution, step: &Recorded) -> Result<(), TraceError> {
+    let possible = model.successors(execution.last());
     let labels: Vec<_> = possible.iter().map(|(action, _)| raftlab_model::label(action)).collect();
     let Some(at) = labels.iter().position(|label| *label == step.label) else {
         let similar = suggest::similar(&step.label, labels.iter().map(String::as_str));
@@ -244,8 +245,8 @@ fn take(model: &RaftModel, story: &mut Story, step: &Recorded) -> Result<(), Tra
             .map_or("no step is possible".into(), |label| format!("a possible step is `{label}`"));
         return Err(TraceError::new(step.line, format!("`{}` is not possible here; {hint}", step.label)));
     };
-    story.push(model, possible[at].0.clone());
-    let output = story.record(story.steps.len() - 1);
+    execution.push(model, possible[at].0.clone());
+    let output = execution.record(execution.steps.len() - 1);
     let mut lines = 0..output.len().max(step.output.len());
     let Some(at) = lines.find(|at| output.get(*at) != step.output.get(*at)) else { return Ok(()) };
     let reason = output.get(at).map(|now| format!("the output is now `{now}`"));

@@ -2,14 +2,14 @@
 //!
 //! A walk depends only on its seed and its number, not on the machine or the number of threads.
 
-use raftlab_model::{Action, Kind, Property, RaftModel, Reconfiguration, Tick, World, label};
+use raftlab_model::{Action, Kind, Property, RaftModel, Reconfiguration, State, Tick, label};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 use stateright::Model;
 
+use crate::execution::Execution;
 use crate::search::Violation;
 use crate::shrink;
-use crate::story::Story;
 
 /// A random number generator that gives the same numbers on every machine.
 #[derive(Debug)]
@@ -109,23 +109,23 @@ impl Weights {
 pub fn walk(model: &RaftModel, seed: u64, number: u64, max_steps: usize) -> Walk {
     let mut rng = Rng::new(seed, number);
     let weights = Weights::random(&mut rng);
-    let mut world = model.initial();
+    let mut state = model.initial();
     let mut walk = Walk { number, actions: Vec::new(), violated: None };
     while walk.actions.len() < max_steps && walk.violated.is_none() {
-        let Some((action, next)) = step(model, &world, &weights, &mut rng) else { break };
+        let Some((action, next)) = step(model, &state, &weights, &mut rng) else { break };
         walk.actions.push(action);
         walk.violated = violated(model, &next);
-        world = next;
+        state = next;
     }
     walk
 }
 
 /// Returns a random action that changes the state, and the state after it. `None` if there is no such action.
-fn step(model: &RaftModel, world: &World, weights: &Weights, rng: &mut Rng) -> Option<(Action, World)> {
+fn step(model: &RaftModel, state: &State, weights: &Weights, rng: &mut Rng) -> Option<(Action, State)> {
     let mut actions = Vec::new();
-    model.actions(world, &mut actions);
+    model.actions(state, &mut actions);
     while let Some(action) = weights.pick(&mut actions, rng) {
-        if let Some(next) = model.next_state(world, action.clone()).filter(|next| next != world) {
+        if let Some(next) = model.next_state(state, action.clone()).filter(|next| next != state) {
             return Some((action, next));
         }
     }
@@ -133,18 +133,18 @@ fn step(model: &RaftModel, world: &World, weights: &Weights, rng: &mut Rng) -> O
 }
 
 /// Returns a property that `world` violates, if there is one.
-fn violated(model: &RaftModel, world: &World) -> Option<&'static Property> {
-    let servers = world.servers();
+fn violated(model: &RaftModel, state: &State) -> Option<&'static Property> {
+    let servers = state.servers();
     model.setup().judged().find(|property| property.holds(&servers).is_err())
 }
 
 /// Continues an execution with up to `steps` random steps. Returns false if it ends earlier, because no step is possible.
-pub fn extend(model: &RaftModel, story: &mut Story, seed: u64, steps: usize) -> bool {
+pub fn extend(model: &RaftModel, execution: &mut Execution, seed: u64, steps: usize) -> bool {
     let mut rng = Rng::new(seed, 0);
     (0..steps).all(|_| {
-        let possible = model.successors(story.last());
+        let possible = model.successors(execution.last());
         let chosen = possible.get(rng.below(possible.len()));
-        chosen.is_some_and(|(action, _)| story.push(model, action.clone()).is_some())
+        chosen.is_some_and(|(action, _)| execution.push(model, action.clone()).is_some())
     })
 }
 
@@ -155,25 +155,25 @@ pub fn shrink(model: &RaftModel, actions: &[Action], property: &'static Property
     let labels: Vec<String> = actions.iter().map(label).collect();
     replay(model, &labels, property)?;
     let needed = shrink::shrink(labels, |fewer| replay(model, fewer, property).is_some());
-    let story = replay(model, &needed, property)?;
-    let why = story.violation(property)?;
-    Some(Violation { property, story, why, shortest: false })
+    let execution = replay(model, &needed, property)?;
+    let why = execution.violation(property)?;
+    Some(Violation { property, execution, why, shortest: false })
 }
 
 /// Takes the steps with these labels until `property` is violated, and skips those that are no longer possible. Returns
 /// `None` if the property is not violated.
-fn replay(model: &RaftModel, labels: &[String], property: &Property) -> Option<Story> {
-    let mut story = Story::at(model, model.initial());
+fn replay(model: &RaftModel, labels: &[String], property: &Property) -> Option<Execution> {
+    let mut execution = Execution::at(model, model.initial());
     for wanted in labels {
         let mut possible = Vec::new();
-        model.actions(story.last(), &mut possible);
+        model.actions(execution.last(), &mut possible);
         let Some(action) = possible.into_iter().find(|action| label(action) == *wanted) else { continue };
-        if model.next(story.last(), action.clone()).is_none_or(|next| next == *story.last()) {
+        if model.next(execution.last(), action.clone()).is_none_or(|next| next == *execution.last()) {
             continue;
         }
-        story.push(model, action);
-        if story.violation(property).is_some() {
-            return Some(story);
+        execution.push(model, action);
+        if execution.violation(property).is_some() {
+            return Some(execution);
         }
     }
     None

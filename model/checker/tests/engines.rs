@@ -68,7 +68,7 @@ fn a_world_can_have_more_properties_than_the_explorer_takes() {
     let violated = |witnesses: &[&'static Witness]| {
         let setup = Setup { focus: None, witnesses: witnesses.to_vec(), ..entry.setup() };
         let violation = search("", setup, &Plan::default(), &|_| ()).expect("a search").violation;
-        violation.map(|violation| (violation.property.name, violation.story.steps.len()))
+        violation.map(|violation| (violation.property.name, violation.execution.steps.len()))
     };
     let few = violated(&[]);
     assert!(few.is_some() && Setup::new(entry.bounds.clone()).judged().count() + 15 > PROPERTIES_MAX);

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 
-use raftlab_checker::gallery::{self, Counterexample, UNREACHABLE, first_violated};
+use raftlab_checker::gallery::{self, Counterexample, End, Searched, UNREACHABLE, first_violated};
 use raftlab_checker::trace::Trace;
 use raftlab_core::Rule;
 use raftlab_model::{HostBug, Property, Weakening};
@@ -22,8 +22,8 @@ fn traces() -> Vec<(String, Trace)> {
 #[test]
 fn every_trace_replays_line_by_line() {
     for (name, trace) in traces() {
-        let story = trace.replay().unwrap_or_else(|error| panic!("{name}: {error}"));
-        assert_eq!(story.steps.len(), trace.steps.len());
+        let execution = trace.replay().unwrap_or_else(|error| panic!("{name}: {error}"));
+        assert_eq!(execution.steps.len(), trace.steps.len());
     }
 }
 
@@ -54,8 +54,10 @@ fn every_header_is_what_weaken_writes() {
         let hint = format!("check weaken {name} --write");
         assert_eq!(fact("rule"), format!("{name}  {section}: {statement}"), "{hint}");
         assert_eq!(fact("bounds"), bounds.to_string(), "{name}");
-        assert!(fact("found").contains("shortest"), "{hint}");
-        assert!(fact("rule on").starts_with("exhausted, no violation"), "{hint}");
+        let [found, with_rule] = ["found", "rule on"].map(|key| Searched::parse(&trace, key).expect(&hint));
+        assert_eq!(found.end, End::Violated { steps: trace.steps.len() as u64, is_shortest: true }, "{hint}");
+        assert_eq!(with_rule.end, End::Exhausted, "{hint}");
+        assert_eq!([found, with_rule].map(|searched| searched.to_string()), [fact("found"), fact("rule on")]);
         assert!(!trace.title.is_empty() && !statement.is_empty(), "{name}");
     }
 }

@@ -4,9 +4,8 @@ mod events;
 mod pictures;
 mod stories;
 
+use raftlab_checker::execution::Execution;
 use raftlab_checker::gallery;
-use raftlab_checker::story::Story;
-use raftlab_checker::stream::states;
 use raftlab_core::NodeId;
 use raftlab_model::Event;
 use raftlab_viewer::draw::{self, Selection};
@@ -18,21 +17,27 @@ use stories::{execute, long, short};
 /// Text with characters that every format must escape.
 const NASTY: &str = "a <b> & \"c\" </script> 'd'; #e";
 
-fn deliveries(story: &Story) -> Vec<(usize, NodeId, NodeId, raftlab_core::Message)> {
-    let delivered = |(at, step): (usize, &raftlab_checker::story::Step)| match &step.at {
+fn deliveries(execution: &Execution) -> Vec<(usize, NodeId, NodeId, raftlab_core::Message)> {
+    let delivered = |(at, step): (usize, &raftlab_checker::execution::Step)| match &step.at {
         Some((to, Event::Deliver { from, message })) => Some((at, *from, *to, message.clone())),
         _ => None,
     };
-    story.steps.iter().enumerate().filter_map(delivered).collect()
+    execution.steps.iter().enumerate().filter_map(delivered).collect()
 }
 
 /// Returns the last step before `at` in which `from` sent the message.
-fn sending(story: &Story, at: usize, from: NodeId, to: NodeId, message: &raftlab_core::Message) -> usize {
-    let sent = |step: &raftlab_checker::story::Step| {
+fn sending(
+    execution: &Execution,
+    at: usize,
+    from: NodeId,
+    to: NodeId,
+    message: &raftlab_core::Message,
+) -> usize {
+    let sent = |step: &raftlab_checker::execution::Step| {
         step.at.as_ref().is_some_and(|(id, _)| *id == from)
             && step.done.sent.iter().any(|(peer, body)| *peer == to && body == message)
     };
-    story.steps[..at].iter().rposition(sent).expect("a delivered message was sent before")
+    execution.steps[..at].iter().rposition(sent).expect("a delivered message was sent before")
 }
 
 /// Name and function of each format.
@@ -47,19 +52,19 @@ const FORMATS: [Format; 5] = [
 ];
 
 /// Returns the stream of an execution, without a title and a violation.
-fn plain(story: &Story) -> Stream {
-    story.stream("", None)
+fn plain(execution: &Execution) -> Stream {
+    execution.stream("", None)
 }
 
 /// Returns the stream of an execution, with a title and a violation that are [`NASTY`].
-fn nasty(story: &Story) -> Stream {
-    Stream { ending: Some(NASTY.into()), ..story.stream(NASTY, None) }
+fn nasty(execution: &Execution) -> Stream {
+    Stream { ending: Some(NASTY.into()), ..execution.stream(NASTY, None) }
 }
 
 /// Returns the stream of a random walk that violates a property without this rule, and the violation.
 fn violated(rule: &str) -> (Stream, String) {
-    let (story, why) = stories::broken(rule, 1);
-    (story.stream("", gallery::named(rule).map(gallery::Counterexample::property)), why)
+    let (execution, why) = stories::broken(rule, 1);
+    (execution.stream("", gallery::named(rule).map(gallery::Counterexample::property)), why)
 }
 
 fn selected(mut stream: Stream, to: Option<usize>, hide: &[&str], only: &[&str]) -> Stream {
@@ -121,8 +126,8 @@ fn narrow_text_lists_the_changed_servers() {
 
 #[test]
 fn mermaid_has_an_arrow_for_each_delivery() {
-    let story = long();
-    let drawn = draw::mermaid(&nasty(&story));
+    let execution = long();
+    let drawn = draw::mermaid(&nasty(&execution));
     let mut lines = drawn.lines();
     assert_eq!(lines.next(), Some("---"));
     let title = lines.next().and_then(|line| line.strip_prefix("title: ")).expect("the title comes first");
@@ -131,8 +136,10 @@ fn mermaid_has_an_arrow_for_each_delivery() {
     let body: Vec<_> = lines.collect();
     assert_eq!(body[..3], ["  participant n1", "  participant n2", "  participant n3"]);
     let arrows: Vec<_> = body.iter().filter(|line| line.contains("->>")).collect();
-    let expected: Vec<_> =
-        deliveries(&story).iter().map(|(at, from, to, _)| format!("  {from}->>{to}: {} ·", at + 1)).collect();
+    let expected: Vec<_> = deliveries(&execution)
+        .iter()
+        .map(|(at, from, to, _)| format!("  {from}->>{to}: {} ·", at + 1))
+        .collect();
     assert_eq!(arrows.len(), expected.len());
     assert!(arrows.iter().zip(&expected).all(|(arrow, start)| arrow.starts_with(start)), "{drawn}");
     let last = body.last().expect("there are lines");
@@ -142,11 +149,11 @@ fn mermaid_has_an_arrow_for_each_delivery() {
 
 #[test]
 fn mermaid_shows_lost_messages() {
-    let story = execute(
+    let execution = execute(
         "3 servers · terms <= 1 · ordered network",
         &["timeout n1", "lose n1@1 → n2 RequestVote last=0@0", "deliver n1@1 → n3 RequestVote…"],
     );
-    let drawn = draw::mermaid(&plain(&story));
+    let drawn = draw::mermaid(&plain(&execution));
     assert!(drawn.contains("  n1-xn2: 2 · lost @1 RequestVote last=0@0\n"), "{drawn}");
 }
 
@@ -193,9 +200,18 @@ fn a_selection_hides_the_same_in_every_format() {
     let only = selected(plain(&long()), None, &[], &["RequestVote"]);
     let drawn = draw::mermaid(&only);
     assert_eq!(drawn.matches("->>").count(), drawn.matches("RequestVote last").count());
-    let story = long();
-    let other = deliveries(&story).into_iter().filter(|(.., message)| message.body.name() != "RequestVote");
-    let idle = other.filter(|(at, ..)| states(story.before(*at)) == states(&story.steps[*at].after)).count();
-    assert_eq!(only.events.len(), story.steps.len() - idle, "other deliveries stay if they changed a server");
+    let execution = long();
+    let other =
+        deliveries(&execution).into_iter().filter(|(.., message)| message.body.name() != "RequestVote");
+    let idle = other
+        .filter(|(at, ..)| {
+            execution.states(execution.before(*at)) == execution.states(&execution.steps[*at].after)
+        })
+        .count();
+    assert_eq!(
+        only.events.len(),
+        execution.steps.len() - idle,
+        "other deliveries stay if they changed a server"
+    );
     assert_eq!((only.events.len(), idle > 0), (22, true));
 }

@@ -5,7 +5,7 @@
 //! |---|---|
 //! | `worker` | expanding states, which is the hot path |
 //! | `known`, `candidate`, `fingerprint`, `cache`, `evaluator`, `tally` | parts of the hot path |
-//! | `room`, `spill` | growing the table of known states, and moving it to disk |
+//! | `capacity`, `spill` | growing the table of known states, and moving it to disk |
 //! | `checkpoint` | saving and resuming a search |
 //! | `result`, `path` | from numbers back to a report and its paths |
 //! | `distributed`, `partition` | one search by several processes |
@@ -19,11 +19,11 @@ mod evaluator;
 pub(crate) mod fingerprint;
 mod known;
 // Workers always refer to a partition, but only distributed explorations create one.
+mod capacity;
 #[cfg_attr(not(feature = "distributed"), expect(dead_code))]
 mod partition;
 mod path;
 pub(crate) mod result;
-mod room;
 mod spill;
 mod tally;
 mod worker;
@@ -36,10 +36,10 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 
 use self::candidate::LastStep;
+use self::capacity::min_slots;
 use self::known::Known;
 use self::partition::Partition;
 use self::result::Numbered;
-use self::room::min_slots;
 use self::spill::Files;
 use self::tally::Totals;
 use self::worker::{Level, Worker};

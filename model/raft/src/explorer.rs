@@ -12,9 +12,9 @@ use crate::event::Tick;
 use crate::meters::Kind;
 use crate::property::{Check, Property};
 use crate::server::{Observed, Server};
+use crate::state::RaftModel;
 use crate::symmetry::Renaming;
 use crate::witness::{Seen, Witness};
-use crate::world::RaftModel;
 
 impl System for RaftModel {
     type Actor = ServerActor;

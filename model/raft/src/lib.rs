@@ -25,7 +25,7 @@
 //! | `event.rs` | the events: messages, timers, client requests, faults |
 //! | `server.rs` | the state of a server: core, disk, ghost variables |
 //! | `adapter.rs` | one step of a server, and the stateright actor around it |
-//! | `world.rs` | the whole world as a stateright model |
+//! | `state.rs` | the state of the whole cluster, and the stateright model |
 //! | `bounds.rs`, `budgets.rs` | how large the world is; what has been used up of these limits |
 //! | `state_machine.rs`, `snapshot.rs` | the replicated state machine with its client sessions; its state as bytes |
 //! | `property.rs` | the list of all properties |
@@ -62,11 +62,11 @@ mod meters;
 mod property;
 mod server;
 mod snapshot;
+mod state;
 mod state_machine;
 mod symmetry;
 mod weakening;
 pub mod witness;
-mod world;
 
 pub use adapter::{ServerActor, StepOutput, actor_id, node};
 pub use bounds::{Bounds, Disk, FEATURES, NetworkKind, ParseBoundsError};
@@ -81,8 +81,8 @@ pub use property::{
 pub use raftlab_explorer::{catch_panic, panic_message};
 pub use server::{AppliedHistory, Clock, CommitQuorum, Ghosts, Observed, Server, StaleRead, StepViolation};
 pub use snapshot::{ENTRY_BYTES, decode as decode_state, encode as encode_state};
+pub use state::{RaftModel, Setup, State, at, label};
 pub use state_machine::{StateMachine, value};
 pub use symmetry::Renaming;
 pub use weakening::Weakening;
 pub use witness::{Seen, WITNESSES, Witness};
-pub use world::{RaftModel, Setup, World, at, label};

@@ -9,6 +9,8 @@ mod membership;
 mod safety;
 mod sessions;
 
+use raftlab_core::NodeId;
+
 pub use self::interface::CoreStep;
 pub(crate) use self::interface::{broken_interface, unanswered};
 pub use self::liveness::{LIVENESS, Phase, Schedule};
@@ -297,10 +299,7 @@ impl Property {
     pub fn holds(&self, servers: &[&Server]) -> CheckResult {
         match self.check {
             Check::One(judge) => servers.iter().try_for_each(|server| judge(server.observed())),
-            Check::Pair(judge) => servers.iter().try_for_each(|a| {
-                let others = servers.iter().filter(|b| b.raft.id() != a.raft.id() || servers.len() == 1);
-                others.into_iter().try_for_each(|b| judge(a.observed(), b.observed()))
-            }),
+            Check::Pair(judge) => pairs(servers).try_for_each(|(a, b)| judge(a, b)),
             Check::Liveness(schedule) => schedule.holds(servers),
             Check::All(judge) => judge(&servers.iter().map(|server| server.observed()).collect::<Vec<_>>()),
             Check::Step(_) | Check::Recovery(_) | Check::Core(_) | Check::NoPanic | Check::NoGrowth => {
@@ -310,6 +309,12 @@ impl Property {
                     .map_or(Ok(()), |broken| Err(broken.why.clone()))
             }
         }
+    }
+
+    /// Returns two servers that violate the property together, if it is about pairs and there are any.
+    pub fn violating_pair(&self, servers: &[&Server]) -> Option<[NodeId; 2]> {
+        let Check::Pair(judge) = self.check else { return None };
+        pairs(servers).find(|(a, b)| judge(*a, *b).is_err()).map(|(a, b)| [a.id(), b.id()])
     }
 
     /// Checks the property for one step of a server. `restarted` means that the server restarted in this step.
@@ -325,6 +330,14 @@ impl Property {
             _ => Ok(()),
         }
     }
+}
+
+/// Returns the pairs that [`Check::Pair`] reads.
+fn pairs<'a>(servers: &'a [&'a Server]) -> impl Iterator<Item = (Observed<'a>, Observed<'a>)> {
+    servers.iter().flat_map(|a| {
+        let others = servers.iter().filter(|b| b.raft.id() != a.raft.id() || servers.len() == 1);
+        others.map(|b| (a.observed(), b.observed()))
+    })
 }
 
 /// Returns the first step property that this step violates, considering only `focus` if given.

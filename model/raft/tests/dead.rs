@@ -6,8 +6,8 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 use raftlab_core::{NodeId, Rule};
 use raftlab_model::{
-    Action, Bounds, Event, HostBug, NO_PANIC, Property, RaftModel, Server, ServerActor, Setup, StepOutput,
-    Weakening, World, actor_id, dead_is_sound_for, is_dead, node,
+    Action, Bounds, Event, HostBug, NO_PANIC, Property, RaftModel, Server, ServerActor, Setup, State,
+    StepOutput, Weakening, actor_id, dead_is_sound_for, is_dead, node,
 };
 
 use crate::share::{Share, long_test};
@@ -32,10 +32,10 @@ impl Audit {
     }
 
     /// Checks every dead message of `world`, in this state and in all next ones.
-    fn check(&mut self, world: &World, successors: &[(Action, World)]) -> Result<(), String> {
-        for envelope in world.messages() {
+    fn check(&mut self, state: &State, successors: &[(Action, State)]) -> Result<(), String> {
+        for envelope in state.messages() {
             let (from, to, message) = (node(envelope.src), node(envelope.dst), envelope.msg);
-            let receiver = server(world, to);
+            let receiver = server(state, to);
             if !is_dead(receiver, from, message) {
                 continue;
             }
@@ -44,7 +44,7 @@ impl Audit {
             let (after, done) = self.actors[usize::from(actor_id(to))].react(receiver, &event);
             if after != *receiver || done != StepOutput::default() {
                 return Err(format!(
-                    "{from} → {to} {message} does {done:?} and makes {} of\n{world:?}",
+                    "{from} → {to} {message} does {done:?} and makes {} of\n{state:?}",
                     after.raft
                 ));
             }
@@ -52,7 +52,7 @@ impl Audit {
                 if !is_dead(server(next, to), from, message) {
                     let action = raftlab_model::label(action);
                     return Err(format!(
-                        "{from} → {to} {message} has an effect again after {action} in\n{world:?}"
+                        "{from} → {to} {message} has an effect again after {action} in\n{state:?}"
                     ));
                 }
             }
@@ -66,13 +66,13 @@ impl Audit {
         let mut seen = HashSet::from([digest(&self.model.initial())]);
         let mut queue = VecDeque::from([self.model.initial()]);
         let mut checked = 0;
-        while let Some(world) = queue.pop_front() {
+        while let Some(state) = queue.pop_front() {
             if checked == limit {
                 return Ok((checked, false));
             }
             checked += 1;
-            let successors = self.model.successors(&world);
-            self.check(&world, &successors)?;
+            let successors = self.model.successors(&state);
+            self.check(&state, &successors)?;
             queue.extend(
                 successors.into_iter().map(|(_, next)| next).filter(|next| seen.insert(digest(next))),
             );
@@ -84,28 +84,28 @@ impl Audit {
     fn walk(&mut self, walks: u64, steps_max: usize) -> Result<(), String> {
         for seed in 0..walks {
             let mut random = Random(seed);
-            let mut world = self.model.initial();
+            let mut state = self.model.initial();
             for _ in 0..steps_max {
-                let mut successors = self.model.successors(&world);
-                self.check(&world, &successors).map_err(|why| format!("walk {seed}: {why}"))?;
+                let mut successors = self.model.successors(&state);
+                self.check(&state, &successors).map_err(|why| format!("walk {seed}: {why}"))?;
                 if successors.is_empty() {
                     break;
                 }
-                world = successors.swap_remove(random.below(successors.len())).1;
+                state = successors.swap_remove(random.below(successors.len())).1;
             }
         }
         Ok(())
     }
 }
 
-fn server(world: &World, id: NodeId) -> &Server {
-    world.servers()[usize::from(actor_id(id))]
+fn server(state: &State, id: NodeId) -> &Server {
+    state.servers()[usize::from(actor_id(id))]
 }
 
 /// Returns the hash of a world. A set of hashes needs less memory than a set of worlds.
-fn digest(world: &World) -> u64 {
+fn digest(state: &State) -> u64 {
     let mut hasher = DefaultHasher::new();
-    world.hash(&mut hasher);
+    state.hash(&mut hasher);
     hasher.finish()
 }
 
@@ -187,15 +187,15 @@ fn states_of_servers(bounds: &str, remove_dead: bool) -> (HashSet<u64>, usize) {
     let mut seen = HashSet::from([digest(&model.initial())]);
     let mut stack = vec![model.initial()];
     let mut states = HashSet::new();
-    while let Some(world) = stack.pop() {
+    while let Some(state) = stack.pop() {
         let mut hasher = DefaultHasher::new();
-        for server in world.servers() {
+        for server in state.servers() {
             (&server.raft, &server.disk, &server.writing, &server.queue).hash(&mut hasher);
         }
         states.insert(hasher.finish());
         stack.extend(
             model
-                .successors(&world)
+                .successors(&state)
                 .into_iter()
                 .map(|(_, next)| next)
                 .filter(|next| seen.insert(digest(next))),

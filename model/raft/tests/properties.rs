@@ -11,7 +11,7 @@ use raftlab_core::{
 };
 use raftlab_model::{
     Bounds, COMPACTION, Event, HostBug, MEMBERSHIP, NO_GROWTH, NO_PANIC, PROPERTIES, Property, RaftModel,
-    Server, ServerActor, Setup, StepViolation, Tick, Weakening, World,
+    Server, ServerActor, Setup, State, StepViolation, Tick, Weakening,
 };
 
 use crate::share::{Share, long_test};
@@ -28,17 +28,17 @@ fn violation(setup: Setup) -> Option<(usize, String)> {
     let property = setup.focus.expect("the setup names one property");
     let model = RaftModel::new(setup);
     let mut seen = HashSet::from([model.initial()]);
-    let mut queue: VecDeque<World> = [model.initial()].into();
+    let mut queue: VecDeque<State> = [model.initial()].into();
     let mut visited = 0;
-    while let Some(world) = queue.pop_front() {
+    while let Some(state) = queue.pop_front() {
         visited += 1;
-        if let Err(why) = property.holds(&world.servers()) {
+        if let Err(why) = property.holds(&state.servers()) {
             return Some((visited, why));
         }
         if visited == STATES_MAX {
             return None;
         }
-        for (_, next) in model.successors(&world) {
+        for (_, next) in model.successors(&state) {
             if seen.insert(next.clone()) {
                 queue.push_back(next);
             }

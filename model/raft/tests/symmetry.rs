@@ -15,7 +15,7 @@ use raftlab_core::{
 use raftlab_explorer::Permutation;
 use raftlab_model::{
     Bounds, Event, HostBug, NO_GROWTH, NO_PANIC, PROPERTIES, Property, RaftModel, Renaming, SESSIONS, Seen,
-    Server, ServerActor, Setup, StepOutput, WITNESSES, Weakening, Witness, World, actor_id,
+    Server, ServerActor, Setup, State, StepOutput, WITNESSES, Weakening, Witness, actor_id,
     dead_is_sound_for, is_dead, node,
 };
 
@@ -62,7 +62,7 @@ impl Audit {
 
     /// Checks every event that can happen to a server of `world`, even if the budgets no longer allow it. Checks the
     /// world itself if any of these events is new.
-    fn check(&mut self, world: &World) -> Result<(), String> {
+    fn check(&mut self, world: &State) -> Result<(), String> {
         let mut is_new = false;
         for server in world.servers() {
             let at = server.raft.id();

@@ -11,15 +11,15 @@ use raftlab_node::kv::Operation;
 use raftlab_sim::{ClientRequest, NoBugs};
 
 fn main() {
-    let mut world = support::start_cluster(1, 3, support::spec(), Arc::new(NoBugs));
-    support::elect_leader(&mut world);
+    let mut simulation = support::start_cluster(1, 3, support::spec(), Arc::new(NoBugs));
+    support::elect_leader(&mut simulation);
     let seconds = 200;
-    let (began, start) = (Instant::now(), world.now());
-    let clients: Vec<_> = (0..8).map(|_| world.client(None)).collect();
+    let (began, start) = (Instant::now(), simulation.now());
+    let clients: Vec<_> = (0..8).map(|_| simulation.client(None)).collect();
     let mut done = 0;
     for tick in 0..seconds * 100 {
         let client = clients[usize::try_from(tick % 8).unwrap()];
-        if !world.is_busy(client) {
+        if !simulation.is_busy(client) {
             let wish = if tick % 2 == 0 {
                 ClientRequest::Get(format!("{}", tick % 16).as_str().into())
             } else {
@@ -29,16 +29,16 @@ fn main() {
                     value: value.as_str().into(),
                 })
             };
-            world.request(client, wish);
+            simulation.request(client, wish);
         }
-        while world.run(Time(start.0 + tick * 10_000)).is_some() {
+        while simulation.run(Time(start.0 + tick * 10_000)).is_some() {
             done += 1;
         }
     }
     let took = began.elapsed().as_secs_f64();
     println!(
         "simulated {seconds} s in {took:.3} s: {} events, {done} responses, {:.0} times real time",
-        world.events(),
+        simulation.events(),
         f64::from(u32::try_from(seconds).unwrap()) / took
     );
 }

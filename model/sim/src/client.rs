@@ -109,7 +109,7 @@ pub enum NextStep {
     Nothing,
 }
 
-/// All clients of a world.
+/// All clients of a simulation.
 #[derive(Debug, Default)]
 pub struct Clients {
     all: BTreeMap<ClientId, Client>,
@@ -125,6 +125,8 @@ struct Client {
     in_progress: Option<InProgress>,
     /// The only server that this client uses, if restricted to one.
     only: Option<NodeId>,
+    /// True if the first failed attempt ends a request.
+    never_retries: bool,
 }
 
 /// A request without a final response.
@@ -163,9 +165,9 @@ impl ClientRequest {
 
 impl Clients {
     /// Adds a client. If `only` is given, it sends its requests to that server and no other.
-    pub fn add(&mut self, only: Option<NodeId>) -> ClientId {
+    pub fn add(&mut self, only: Option<NodeId>, retries: bool) -> ClientId {
         let id = ClientId(self.all.len() as u64 + 1);
-        self.all.insert(id, Client { only, ..Client::default() });
+        self.all.insert(id, Client { only, never_retries: !retries, ..Client::default() });
         id
     }
 
@@ -294,7 +296,8 @@ impl Client {
         request.last_failure = last_failure;
         let may_be_done = may_be_done && is_change && !is_opening;
         // Without a session, a request that may have taken effect is not retried.
-        let is_final = may_be_done && !matches!(request.request, ClientRequest::Execute(_));
+        let is_final =
+            self.never_retries || may_be_done && !matches!(request.request, ClientRequest::Execute(_));
         let next = match leader.and_then(|leader| servers.iter().position(|known| *known == leader)) {
             Some(position) => NextServer::Leader(position),
             None if matches!(result, AttemptResult::Busy) => NextServer::Overloaded,

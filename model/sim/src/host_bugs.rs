@@ -1,6 +1,6 @@
 //! Bugs that a server's host can have. By default there are none.
 //!
-//! Core, node and log stay as they are. The bugs act between them and the world, as those of real hosts do. They are
+//! Core, node and log stay as they are. The bugs act between them and the simulation, as those of real hosts do. They are
 //! not counted when they act, so a test must detect the effect itself.
 
 use std::fmt;
@@ -8,7 +8,7 @@ use std::fmt;
 use raftlab_core::{Message, NodeId, Raft, Write};
 use raftlab_node::node::Request;
 
-/// The bugs of all hosts in a world. Every default method behaves correctly.
+/// The bugs of all hosts in a simulation. Every default method behaves correctly.
 pub trait HostBugs: fmt::Debug + Send + Sync {
     /// Returns whether the disk reports these writes as durable before it has synced them.
     fn skips_sync(&self, _raft: &Raft, _writes: &[Write]) -> bool {

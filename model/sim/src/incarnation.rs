@@ -40,7 +40,7 @@ pub struct Incarnation {
     /// End of the current pause, if the process is paused.
     pub paused_until: Option<Time>,
     writing: Option<Writing>,
-    /// True time at which the world will next check the timers. `None` if no check is scheduled.
+    /// True time at which the simulation will next check the timers. `None` if no check is scheduled.
     pub wake_at: Option<Time>,
     /// Status after the last event.
     status: Status,
@@ -84,11 +84,11 @@ pub struct DiskCondition<'a> {
     pub fired: &'a FaultCounters,
     /// Durations of past syncs.
     pub syncs: &'a SyncDurations,
-    /// Durations of writes in this world, without faults.
+    /// Durations of writes in this simulation, without faults.
     pub physics: &'a Durations,
 }
 
-/// The output of one [`turn`](Incarnation::turn), which the world carries out.
+/// The output of one [`turn`](Incarnation::turn), which the simulation carries out.
 #[derive(Debug, Default)]
 pub struct Outgoing {
     /// Messages to other servers.

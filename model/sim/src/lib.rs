@@ -1,4 +1,4 @@
-//! A simulator for whole clusters: real servers in a simulated world, in virtual time, from one seed.
+//! A simulator for whole clusters: real servers on simulated machines, in virtual time, from one seed.
 //!
 //! The servers are the [`Node`](raftlab_node::node::Node)s of real processes, with the real write-ahead log on disks in
 //! memory. Everything between them is simulated: the latency of datagrams, the duration of syncs, what a crash leaves
@@ -9,7 +9,7 @@
 //! # use raftlab_node::kv::Operation;
 //! # use raftlab_node::replica::DiskIo;
 //! # use raftlab_node::timers::Timing;
-//! use raftlab_sim::{ClientRequest, ClientResponse, Durations, JoinMode, NoObserver, Spec, World};
+//! use raftlab_sim::{ClientRequest, ClientResponse, Durations, JoinMode, NoObserver, Spec, Simulation};
 //!
 //! # let spec = Spec {
 //! #     features: Features::default(),
@@ -20,27 +20,27 @@
 //! #     max_chunk: 4096,
 //! #     segment_bytes: 1 << 16,
 //! # };
-//! let mut world = World::new(42, spec, Durations::default(), Box::new(NoObserver));
+//! let mut simulation = Simulation::new(42, spec, Durations::default(), Box::new(NoObserver));
 //! let ids = [1, 2, 3].map(NodeId);
 //! for id in ids {
-//!     world.add(id, JoinMode::InitialVoters(ids.to_vec()));
-//!     world.start(id).unwrap();
+//!     simulation.add(id, JoinMode::InitialVoters(ids.to_vec()));
+//!     simulation.start(id).unwrap();
 //! }
-//! let client = world.client(None);
+//! let client = simulation.client(None);
 //! let put = Operation::Put { key: "x".into(), value: "1".into() };
 //! // Retry for up to 10 seconds: the cluster has yet to elect a leader.
-//! world.request_with_timeout(client, ClientRequest::Execute(put), Span(10_000_000));
-//! let finished = world.run(Time(11_000_000)).unwrap();
+//! simulation.request_with_timeout(client, ClientRequest::Execute(put), Span(10_000_000));
+//! let finished = simulation.run(Time(11_000_000)).unwrap();
 //! assert!(matches!(finished.response, ClientResponse::Done(_)));
 //! ```
 //!
 //! # Where to start
 //!
-//! Read `world.rs` first: its `handle` function lists everything that can happen.
+//! Read `simulation.rs` first: its `handle` function lists everything that can happen.
 //!
 //! | module | contents |
 //! |---|---|
-//! | [`world`] | servers, links, clients and virtual time; fault injection |
+//! | [`simulation`] | servers, links, clients and virtual time; fault injection |
 //! | [`server`] | one server: its process, disk, clock and links |
 //! | `incarnation` | one run of that process: its inbox, its core, and the write in progress |
 //! | [`host`] | node, log and disk without a schedule |
@@ -60,13 +60,13 @@ pub mod host_bugs;
 mod incarnation;
 pub mod physics;
 pub mod server;
+pub mod simulation;
 mod watch;
-pub mod world;
 
 pub use self::client::{ClientId, ClientRequest, ClientResponse, FinishedRequest};
 pub use self::host::Host;
 pub use self::host_bugs::{HostBugs, NoBugs};
 pub use self::physics::{Durations, Latency};
 pub use self::server::{JoinMode, Refusal, Spec};
-pub use self::watch::{NoObserver, WorldObserver};
-pub use self::world::World;
+pub use self::simulation::Simulation;
+pub use self::watch::{NoObserver, SimulationObserver};

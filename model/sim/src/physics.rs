@@ -1,4 +1,4 @@
-//! Durations in a world without faults.
+//! Durations in a simulation without faults.
 
 use raftlab_core::Span;
 use rand_chacha::ChaCha8Rng;
@@ -15,7 +15,7 @@ pub struct Latency {
     pub slow_one_in: u32,
 }
 
-/// Durations of messages, disk writes and snapshots in a world without faults.
+/// Durations of messages, disk writes and snapshots in a simulation without faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Durations {
     /// Latency of a datagram in one direction, and of a client's request or response.

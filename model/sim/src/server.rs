@@ -24,13 +24,13 @@ use crate::host_bugs::HostBugs;
 use crate::incarnation::{DiskCondition, Incarnation, Input, Outgoing};
 use crate::physics::Durations;
 
-/// Id of the cluster. A world has only one.
+/// Id of the cluster. A simulation has only one.
 pub const CLUSTER: u128 = 1;
 
 /// Maximum number of entries that a log loses when a host bug truncates it at a corrupt entry.
 const CUT_MAX: u32 = 4;
 
-/// Settings of all servers in a world.
+/// Settings of all servers in a simulation.
 #[derive(Clone, Copy, Debug)]
 pub struct Spec {
     /// Features of the core.

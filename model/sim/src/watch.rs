@@ -1,4 +1,4 @@
-//! Observation of the servers in a world.
+//! Observation of the servers in a simulation.
 
 use std::fmt;
 use std::sync::Arc;
@@ -7,8 +7,8 @@ use std::sync::atomic::AtomicU64;
 use raftlab_core::NodeId;
 use raftlab_node::replica::Observer;
 
-/// Observes the cores of a world, without influencing them.
-pub trait WorldObserver: fmt::Debug + Send {
+/// Observes the cores of a simulation, without influencing them.
+pub trait SimulationObserver: fmt::Debug + Send {
     /// Called when a server starts. Returns an observer for everything that its core receives, or `None`.
     ///
     /// `incarnation` counts the server's starts, from 1. `real` always contains the true time in microseconds.
@@ -26,7 +26,7 @@ pub trait WorldObserver: fmt::Debug + Send {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NoObserver;
 
-impl WorldObserver for NoObserver {
+impl SimulationObserver for NoObserver {
     fn server_started(&mut self, _: NodeId, _: u64, _: &Arc<AtomicU64>) -> Option<Box<dyn Observer>> {
         None
     }

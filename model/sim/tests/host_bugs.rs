@@ -11,7 +11,7 @@ use raftlab_node::chaos::LinkFault;
 use raftlab_node::kv::{Command, Operation};
 use raftlab_node::node::Request;
 use raftlab_node::wal::Damage;
-use raftlab_sim::{ClientRequest, ClientResponse, HostBugs, NoBugs, Spec, World};
+use raftlab_sim::{ClientRequest, ClientResponse, HostBugs, NoBugs, Simulation, Spec};
 
 use crate::clients::{request, run_for};
 use crate::support::{MS, SECOND, elect_leader, servers, spec, start_cluster};
@@ -26,20 +26,20 @@ fn put(value: &str) -> ClientRequest {
 fn read_after(
     bugs: impl HostBugs + Clone + 'static,
     seed: u64,
-    fault: impl FnOnce(&mut World),
+    fault: impl FnOnce(&mut Simulation),
 ) -> ClientResponse {
-    let mut world = start_cluster(seed, 1, spec(), Arc::new(bugs));
-    elect_leader(&mut world);
-    let client = world.client(None);
-    assert!(matches!(request(&mut world, client, put("1")), ClientResponse::Done(_)));
-    fault(&mut world);
-    elect_leader(&mut world);
-    request(&mut world, client, ClientRequest::Get("a".into()))
+    let mut simulation = start_cluster(seed, 1, spec(), Arc::new(bugs));
+    elect_leader(&mut simulation);
+    let client = simulation.client(None);
+    assert!(matches!(request(&mut simulation, client, put("1")), ClientResponse::Done(_)));
+    fault(&mut simulation);
+    elect_leader(&mut simulation);
+    request(&mut simulation, client, ClientRequest::Get("a".into()))
 }
 
-fn crash(world: &mut World) {
-    assert!(world.cut_power(N1));
-    world.start(N1).unwrap();
+fn crash(simulation: &mut Simulation) {
+    assert!(simulation.cut_power(N1));
+    simulation.start(N1).unwrap();
 }
 
 fn written() -> ClientResponse {
@@ -81,18 +81,18 @@ impl HostBugs for SkipsFirstSync {
 fn a_later_sync_makes_earlier_writes_durable() {
     let lost = |is_followed: bool| {
         let lost = (0..20).filter(|seed| {
-            let mut world = start_cluster(*seed, 1, spec(), Arc::new(SkipsFirstSync::default()));
-            elect_leader(&mut world);
-            let client = world.client(None);
+            let mut simulation = start_cluster(*seed, 1, spec(), Arc::new(SkipsFirstSync::default()));
+            elect_leader(&mut simulation);
+            let client = simulation.client(None);
             let once =
                 |key: &str| ClientRequest::ExecuteOnce(Operation::Put { key: key.into(), value: "1".into() });
-            assert!(matches!(request(&mut world, client, once("a")), ClientResponse::Done(_)));
+            assert!(matches!(request(&mut simulation, client, once("a")), ClientResponse::Done(_)));
             if is_followed {
-                assert!(matches!(request(&mut world, client, once("b")), ClientResponse::Done(_)));
+                assert!(matches!(request(&mut simulation, client, once("b")), ClientResponse::Done(_)));
             }
-            crash(&mut world);
-            elect_leader(&mut world);
-            request(&mut world, client, ClientRequest::Get("a".into())) != written()
+            crash(&mut simulation);
+            elect_leader(&mut simulation);
+            request(&mut simulation, client, ClientRequest::Get("a".into())) != written()
         });
         lost.count()
     };
@@ -112,31 +112,31 @@ impl HostBugs for DropsEntries {
 #[test]
 fn dropped_writes_are_lost_even_after_an_orderly_stop() {
     assert_eq!(read_after(DropsEntries, 1, crash), ClientResponse::Value(None));
-    let stop = |world: &mut World| {
-        assert!(world.stop(N1));
-        world.start(N1).unwrap();
+    let stop = |simulation: &mut Simulation| {
+        assert!(simulation.stop(N1));
+        simulation.start(N1).unwrap();
     };
     assert_eq!(read_after(DropsEntries, 1, stop), ClientResponse::Value(None));
     assert_eq!(read_after(NoBugs, 1, stop), written());
     let stop_while_it_writes = |bugs: Arc<dyn HostBugs>| {
-        let mut world = start_cluster(1, 1, spec(), bugs);
-        elect_leader(&mut world);
-        let client = world.client(None);
-        world.request(
+        let mut simulation = start_cluster(1, 1, spec(), bugs);
+        elect_leader(&mut simulation);
+        let client = simulation.client(None);
+        simulation.request(
             client,
             ClientRequest::ExecuteOnce(Operation::Put { key: "a".into(), value: "1".into() }),
         );
-        let writes = |world: &World| {
-            let node = world.server(N1).and_then(|server| server.node());
+        let writes = |simulation: &Simulation| {
+            let node = simulation.server(N1).and_then(|server| server.node());
             node.is_some_and(|node| node.replica().is_writing())
         };
-        while !writes(&world) {
-            run_for(&mut world, 10);
+        while !writes(&simulation) {
+            run_for(&mut simulation, 10);
         }
-        assert!(world.stop(N1));
-        world.start(N1).unwrap();
-        elect_leader(&mut world);
-        request(&mut world, client, ClientRequest::Get("a".into()))
+        assert!(simulation.stop(N1));
+        simulation.start(N1).unwrap();
+        elect_leader(&mut simulation);
+        request(&mut simulation, client, ClientRequest::Get("a".into()))
     };
     assert_eq!(stop_while_it_writes(Arc::new(DropsEntries)), ClientResponse::Value(None));
     assert_eq!(stop_while_it_writes(Arc::new(NoBugs)), written());
@@ -154,38 +154,38 @@ impl HostBugs for IgnoresErrors {
 #[test]
 fn a_failed_write_ends_the_server_unless_it_is_ignored() {
     let fail = |bugs: Arc<dyn HostBugs>, seed| {
-        let mut world = start_cluster(seed, 1, spec(), bugs);
-        elect_leader(&mut world);
-        let client = world.client(None);
-        assert!(matches!(request(&mut world, client, put("1")), ClientResponse::Done(_)));
-        world.fail_write(N1);
-        (request(&mut world, client, put("2")), world)
+        let mut simulation = start_cluster(seed, 1, spec(), bugs);
+        elect_leader(&mut simulation);
+        let client = simulation.client(None);
+        assert!(matches!(request(&mut simulation, client, put("1")), ClientResponse::Done(_)));
+        simulation.fail_write(N1);
+        (request(&mut simulation, client, put("2")), simulation)
     };
-    let (response, world) = fail(Arc::new(NoBugs), 1);
-    let server = world.server(N1).unwrap();
+    let (response, simulation) = fail(Arc::new(NoBugs), 1);
+    let server = simulation.server(N1).unwrap();
     assert!(matches!(response, ClientResponse::Unknown(_)), "{response:?}");
     assert_eq!((server.is_up(), server.ends), (false, 1), "the process must end");
     // A failed write is lost. If only its sync failed, it may be lost.
     let lost = (0..20).filter(|seed| {
-        let (response, mut world) = fail(Arc::new(IgnoresErrors), *seed);
+        let (response, mut simulation) = fail(Arc::new(IgnoresErrors), *seed);
         assert!(matches!(response, ClientResponse::Done(_)), "{response:?}");
-        assert_eq!(world.server(N1).unwrap().ends, 0);
-        crash(&mut world);
-        elect_leader(&mut world);
-        let client = world.client(None);
-        request(&mut world, client, ClientRequest::Get("a".into())) == written()
+        assert_eq!(simulation.server(N1).unwrap().ends, 0);
+        crash(&mut simulation);
+        elect_leader(&mut simulation);
+        let client = simulation.client(None);
+        request(&mut simulation, client, ClientRequest::Get("a".into())) == written()
     });
     assert!(lost.count() > 0, "the failed write of 2 must be lost in some runs");
 }
 
 #[test]
 fn healing_cancels_an_injected_write_failure() {
-    let response = read_after(NoBugs, 1, |world| {
-        world.fail_write(N1);
-        world.heal();
-        let client = world.client(None);
-        assert!(matches!(request(world, client, put("1")), ClientResponse::Done(_)));
-        assert_eq!(world.server(N1).unwrap().ends, 0);
+    let response = read_after(NoBugs, 1, |simulation| {
+        simulation.fail_write(N1);
+        simulation.heal();
+        let client = simulation.client(None);
+        assert!(matches!(request(simulation, client, put("1")), ClientResponse::Done(_)));
+        assert_eq!(simulation.server(N1).unwrap().ends, 0);
     });
     assert_eq!(response, written());
 }
@@ -208,16 +208,17 @@ impl HostBugs for MishandlesCorruption {
 #[test]
 fn a_corrupt_log_is_rejected_truncated_or_erased() {
     let corrupt_log = |bugs: Arc<dyn HostBugs>| {
-        let mut world = start_cluster(3, 1, spec(), bugs);
-        elect_leader(&mut world);
-        let client = world.client(None);
+        let mut simulation = start_cluster(3, 1, spec(), bugs);
+        elect_leader(&mut simulation);
+        let client = simulation.client(None);
         for value in ["1", "2", "3", "4", "5"] {
-            assert!(matches!(request(&mut world, client, put(value)), ClientResponse::Done(_)));
+            assert!(matches!(request(&mut simulation, client, put(value)), ClientResponse::Done(_)));
         }
-        let last = world.status(N1).unwrap().last;
-        assert!(world.stop(N1));
-        world.damage_log(N1, Damage::Bit).expect("the server has a log");
-        let last_after = world.start(N1).ok().and_then(|()| world.status(N1)).map(|status| status.last);
+        let last = simulation.status(N1).unwrap().last;
+        assert!(simulation.stop(N1));
+        simulation.damage_log(N1, Damage::Bit).expect("the server has a log");
+        let last_after =
+            simulation.start(N1).ok().and_then(|()| simulation.status(N1)).map(|status| status.last);
         (last, last_after)
     };
     assert_eq!(corrupt_log(Arc::new(NoBugs)).1, None, "a corrupt log is rejected");
@@ -245,11 +246,11 @@ impl HostBugs for ClockBug {
 #[test]
 fn a_clock_may_stop_during_a_pause() {
     let shown = |bugs: Arc<dyn HostBugs>| {
-        let mut world = start_cluster(1, 3, spec(), bugs);
-        let leader = elect_leader(&mut world);
-        world.pause(leader, Span(2 * SECOND));
-        run_for(&mut world, 3 * SECOND);
-        world.server(leader).unwrap().clock.now(world.now())
+        let mut simulation = start_cluster(1, 3, spec(), bugs);
+        let leader = elect_leader(&mut simulation);
+        simulation.pause(leader, Span(2 * SECOND));
+        run_for(&mut simulation, 3 * SECOND);
+        simulation.server(leader).unwrap().clock.now(simulation.now())
     };
     let (correct, stops) = (shown(Arc::new(NoBugs)), shown(Arc::new(ClockBug { stops: true })));
     assert_eq!(correct.0 - stops.0, 2 * SECOND);
@@ -258,16 +259,16 @@ fn a_clock_may_stop_during_a_pause() {
 /// The server is killed during the pause.
 #[test]
 fn a_stopped_clock_runs_again_after_a_restart() {
-    let mut world = start_cluster(1, 3, spec(), Arc::new(ClockBug { stops: true }));
-    let leader = elect_leader(&mut world);
-    world.pause(leader, Span(2 * SECOND));
-    run_for(&mut world, SECOND);
-    assert!(world.kill(leader));
-    world.start(leader).unwrap();
-    let shown = |world: &World| world.server(leader).unwrap().clock.now(world.now()).0;
-    let before = shown(&world);
-    run_for(&mut world, SECOND);
-    assert_eq!(shown(&world), before + SECOND);
+    let mut simulation = start_cluster(1, 3, spec(), Arc::new(ClockBug { stops: true }));
+    let leader = elect_leader(&mut simulation);
+    simulation.pause(leader, Span(2 * SECOND));
+    run_for(&mut simulation, SECOND);
+    assert!(simulation.kill(leader));
+    simulation.start(leader).unwrap();
+    let shown = |simulation: &Simulation| simulation.server(leader).unwrap().clock.now(simulation.now()).0;
+    let before = shown(&simulation);
+    run_for(&mut simulation, SECOND);
+    assert_eq!(shown(&simulation), before + SECOND);
 }
 
 /// Pauses a leader with a lease until another server has led. Returns the response to a read that reaches the old
@@ -276,23 +277,23 @@ fn read_after_pause(bugs: Arc<dyn HostBugs>) -> ClientResponse {
     let election = Span(1000 * MS);
     let reads = ReadMode::Lease(Lease { promise: election, drift: Span(100 * MS) });
     let features = Features { reads, ..spec().features };
-    let mut world = start_cluster(1, 3, Spec { features, ..spec() }, bugs);
-    let leader = elect_leader(&mut world);
-    let (writer, reader) = (world.client(None), world.client(Some(leader)));
-    assert!(matches!(request(&mut world, writer, put("1")), ClientResponse::Done(_)));
-    assert_eq!(request(&mut world, reader, ClientRequest::Get("a".into())), written());
+    let mut simulation = start_cluster(1, 3, Spec { features, ..spec() }, bugs);
+    let leader = elect_leader(&mut simulation);
+    let (writer, reader) = (simulation.client(None), simulation.client(Some(leader)));
+    assert!(matches!(request(&mut simulation, writer, put("1")), ClientResponse::Done(_)));
+    assert_eq!(request(&mut simulation, reader, ClientRequest::Get("a".into())), written());
     for other in servers(3).into_iter().filter(|other| *other != leader) {
-        world.set_link(other, leader, LinkFault { cut: true, ..LinkFault::default() });
+        simulation.set_link(other, leader, LinkFault { cut: true, ..LinkFault::default() });
     }
-    let start = world.now().0;
-    world.pause(leader, Span(8 * SECOND));
-    assert!(matches!(request(&mut world, writer, put("2")), ClientResponse::Done(_)));
+    let start = simulation.now().0;
+    simulation.pause(leader, Span(8 * SECOND));
+    assert!(matches!(request(&mut simulation, writer, put("2")), ClientResponse::Done(_)));
     let end_of_pause = start + 8 * SECOND;
-    assert!(world.now().0 < end_of_pause - 300 * MS, "another server must lead before the pause ends");
-    let remaining = end_of_pause - 300 * MS - world.now().0;
-    run_for(&mut world, remaining);
-    world.request_with_timeout(reader, ClientRequest::Get("a".into()), Span(600 * MS));
-    world.run(Time(end_of_pause + SECOND)).expect("every request ends").response
+    assert!(simulation.now().0 < end_of_pause - 300 * MS, "another server must lead before the pause ends");
+    let remaining = end_of_pause - 300 * MS - simulation.now().0;
+    run_for(&mut simulation, remaining);
+    simulation.request_with_timeout(reader, ClientRequest::Get("a".into()), Span(600 * MS));
+    simulation.run(Time(end_of_pause + SECOND)).expect("every request ends").response
 }
 
 #[test]
@@ -352,15 +353,15 @@ impl HostBugs for CountedBugs {
 #[test]
 fn a_host_can_change_everything_its_core_sends_and_receives() {
     let bugs = CountedBugs::default();
-    let mut world = start_cluster(1, 3, spec(), Arc::new(bugs.clone()));
-    let leader = elect_leader(&mut world);
+    let mut simulation = start_cluster(1, 3, spec(), Arc::new(bugs.clone()));
+    let leader = elect_leader(&mut simulation);
     assert_eq!(bugs.injected.load(Ordering::Relaxed), 1);
     assert!(bugs.postponed.load(Ordering::Relaxed) > 0, "votes are postponed");
-    let client = world.client(None);
-    assert!(matches!(request(&mut world, client, put("1")), ClientResponse::Done(_)));
-    let read = request(&mut world, client, ClientRequest::Get("a".into()));
+    let client = simulation.client(None);
+    assert!(matches!(request(&mut simulation, client, put("1")), ClientResponse::Done(_)));
+    let read = request(&mut simulation, client, ClientRequest::Get("a".into()));
     assert_eq!(read, ClientResponse::Value(Some("corrupted".into())));
-    run_for(&mut world, 200 * MS);
+    run_for(&mut simulation, 200 * MS);
     assert!(bugs.forged.load(Ordering::Relaxed) >= 2, "both followers reply to {leader}");
 }
 
@@ -380,20 +381,20 @@ fn replacing_entries_in_two_writes_may_lose_them() {
     let lost = |bugs: Arc<dyn HostBugs>| {
         let mut lost = 0;
         for seed in 0..40 {
-            let mut world = start_cluster(seed, 3, spec(), Arc::clone(&bugs));
-            let leader = elect_leader(&mut world);
+            let mut simulation = start_cluster(seed, 3, spec(), Arc::clone(&bugs));
+            let leader = elect_leader(&mut simulation);
             let follower = servers(3).into_iter().find(|id| *id != leader).unwrap();
             let cut = LinkFault { cut: true, ..LinkFault::default() };
-            world.set_link(follower, leader, cut);
-            let client = world.client(None);
-            assert!(matches!(request(&mut world, client, put("1")), ClientResponse::Done(_)));
-            let written = world.status(leader).unwrap().last;
+            simulation.set_link(follower, leader, cut);
+            let client = simulation.client(None);
+            assert!(matches!(request(&mut simulation, client, put("1")), ClientResponse::Done(_)));
+            let written = simulation.status(leader).unwrap().last;
             // The resent entry is about to arrive, or has just arrived.
-            run_for(&mut world, 95 * MS + seed * 500);
-            let Some(held) = world.status(follower).map(|status| status.last) else { continue };
-            world.kill(follower);
-            world.start(follower).unwrap();
-            let found = world.status(follower).unwrap().last;
+            run_for(&mut simulation, 95 * MS + seed * 500);
+            let Some(held) = simulation.status(follower).map(|status| status.last) else { continue };
+            simulation.kill(follower);
+            simulation.start(follower).unwrap();
+            let found = simulation.status(follower).unwrap().last;
             lost += u64::from(held == written && found < written);
         }
         lost
@@ -406,32 +407,34 @@ fn replacing_entries_in_two_writes_may_lose_them() {
 #[test]
 fn replacing_entries_in_two_writes_may_lose_old_and_new() {
     let found = |bugs: Arc<dyn HostBugs>| {
-        let mut world = start_cluster(1, 3, spec(), bugs);
-        let old = elect_leader(&mut world);
-        let last = |world: &World| world.server(old).unwrap().node().unwrap().replica().raft().log().last();
+        let mut simulation = start_cluster(1, 3, spec(), bugs);
+        let old = elect_leader(&mut simulation);
+        let last = |simulation: &Simulation| {
+            simulation.server(old).unwrap().node().unwrap().replica().raft().log().last()
+        };
         let (client_of_old_leader, cut) =
-            (world.client(Some(old)), LinkFault { cut: true, ..LinkFault::default() });
+            (simulation.client(Some(old)), LinkFault { cut: true, ..LinkFault::default() });
         for other in servers(3).into_iter().filter(|other| *other != old) {
-            world.set_link(old, other, cut);
-            world.set_link(other, old, cut);
+            simulation.set_link(old, other, cut);
+            simulation.set_link(other, old, cut);
         }
-        world.request_with_timeout(
+        simulation.request_with_timeout(
             client_of_old_leader,
             ClientRequest::ExecuteOnce(Operation::Delete { key: "b".into() }),
             Span(50 * MS),
         );
-        assert!(world.run(Time(world.now().0 + 5 * SECOND)).is_some(), "the request ends");
-        let before = last(&world);
-        run_for(&mut world, 5 * SECOND);
-        let client = world.client(None);
-        assert!(matches!(request(&mut world, client, put("1")), ClientResponse::Done(_)));
-        world.heal();
-        while last(&world).term == before.term {
-            run_for(&mut world, 10);
+        assert!(simulation.run(Time(simulation.now().0 + 5 * SECOND)).is_some(), "the request ends");
+        let before = last(&simulation);
+        run_for(&mut simulation, 5 * SECOND);
+        let client = simulation.client(None);
+        assert!(matches!(request(&mut simulation, client, put("1")), ClientResponse::Done(_)));
+        simulation.heal();
+        while last(&simulation).term == before.term {
+            run_for(&mut simulation, 10);
         }
-        assert!(world.kill(old));
-        world.start(old).unwrap();
-        (before.index, last(&world).index)
+        assert!(simulation.kill(old));
+        simulation.start(old).unwrap();
+        (before.index, last(&simulation).index)
     };
     let (before, correct) = found(Arc::new(NoBugs));
     assert!(correct >= before, "without the bug, the old or new entries remain: {correct} >= {before}");

@@ -5,5 +5,5 @@ mod clients;
 mod host;
 mod host_bugs;
 mod physics;
+mod simulation;
 mod support;
-mod world;

@@ -6,7 +6,7 @@
 //!
 //! Most fields that are empty, false or `None` are left out of the JSON.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -99,6 +99,9 @@ pub struct Event {
     /// Reasons for the event, with the section of the paper. For a fault in a real run: its consequence.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub because: Vec<String>,
+    /// Sections that the reasons are about: `§5.2` of the paper, or `D 9.6` of the dissertation.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub sections: BTreeSet<String>,
     /// Lines for the section "Every step in full", which is collapsed at first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub output: Vec<String>,
@@ -208,15 +211,6 @@ pub struct Violation {
     pub servers: Vec<String>,
 }
 
-impl Violation {
-    /// Creates a violation that involves those of `servers` whose names are in `text`.
-    pub fn new(property: &str, text: String, servers: &[String]) -> Violation {
-        let is_named = |name: &&String| text.split(|c: char| !c.is_alphanumeric()).any(|word| word == *name);
-        let servers = servers.iter().filter(is_named).cloned().collect();
-        Violation { property: property.to_string(), text, servers }
-    }
-}
-
 /// A message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Message {
@@ -261,9 +255,9 @@ pub struct ServerState {
     /// Servers that granted this candidate their vote, or this pre-candidate their pre-vote.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub votes: Vec<String>,
-    /// matchIndex and nextIndex of each follower, if this server is the leader: `1/2`.
+    /// matchIndex and nextIndex of each follower, if this server is the leader.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub progress: BTreeMap<String, String>,
+    pub progress: BTreeMap<String, Progress>,
     /// Log entries after the snapshot. A long run keeps only the newest ones, so that the stream stays small.
     pub log: Vec<LogEntry>,
     /// commitIndex.
@@ -287,6 +281,9 @@ pub struct ServerState {
     /// Configuration that the server uses: `{n1 n2 | n3}` has two voters and a learner.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub members: Option<String>,
+    /// Voters of that configuration.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub voters: Vec<String>,
     /// Status of the process.
     #[serde(skip_serializing_if = "Status::is_running")]
     pub status: Status,
@@ -296,6 +293,22 @@ pub struct ServerState {
     /// State of a server that does not run Raft, as lines such as `holder: 2`. Shown instead of everything above.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub fields: Vec<String>,
+}
+
+/// Progress of a follower, as far as its leader knows.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct Progress {
+    /// matchIndex.
+    pub matched: u64,
+    /// nextIndex.
+    pub next: u64,
+}
+
+impl Progress {
+    /// Creates the progress of a follower from its matchIndex and nextIndex.
+    pub fn new(matched: u64, next: u64) -> Progress {
+        Progress { matched, next }
+    }
 }
 
 /// Role of a server.
@@ -353,17 +366,36 @@ pub struct LogEntry {
     pub index: u64,
     /// Term.
     pub term: u64,
-    /// Content: a command, a configuration such as `{n1 n2 | n3}`, or `no-op`.
+    /// Kind of the content.
+    pub kind: EntryKind,
+    /// Content for people: a command, a configuration such as `{n1 n2 | n3}`, or `no-op`.
     pub value: String,
     /// True if the entry is on this server's disk.
     pub durable: bool,
+}
+
+/// Kind of a [`LogEntry`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum EntryKind {
+    /// The entry with which a leader begins its term.
+    #[default]
+    NoOp,
+    /// A configuration, or a change of it.
+    Configuration,
+    /// The registration of a client.
+    Session,
+    /// A command that the viewer names.
+    Command,
+    /// A command that is not worth naming: one of the many writes of a load, or the servers' own bookkeeping.
+    Routine,
 }
 
 impl fmt::Display for LogEntry {
     /// Writes the entry as traces do: `1@1`, `2@1=a1`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}@{}", self.index, self.term)?;
-        if self.value == "no-op" { Ok(()) } else { write!(f, "={}", self.value) }
+        if self.kind == EntryKind::NoOp { Ok(()) } else { write!(f, "={}", self.value) }
     }
 }
 

@@ -53,7 +53,7 @@ impl Verdict {
         }
     }
 
-    /// Returns the line of `verdict.txt` for a run with this verdict, an explanation and an exit code.
+    /// Returns the last line that is printed for a run with this verdict, an explanation and an exit code.
     pub fn line(self, reason: &str, exit: u8) -> String {
         let separator = if self == Verdict::ViolatedAsExpected { ": " } else { "  " };
         format!("{self}{separator}{reason}   exit {exit}")

@@ -29,11 +29,12 @@ pub(super) fn explore(args: &ExploreArgs, context: &Context) -> Result<(), Failu
             args.addr
         )));
     }
-    // stateright would take the files of a directory `ui` for its own page.
+    // stateright would take the files of a directory `ui` for its own page. A deleted directory has none.
     if Path::new("ui").exists() {
         let elsewhere = std::env::temp_dir().join(format!("raftlab-explore-{}", std::process::id()));
-        let entered =
-            std::fs::create_dir_all(&elsewhere).and_then(|()| std::env::set_current_dir(&elsewhere));
+        let entered = std::fs::create_dir(&elsewhere)
+            .and_then(|()| std::env::set_current_dir(&elsewhere))
+            .and_then(|()| std::fs::remove_dir(&elsewhere));
         entered.map_err(|error| Failure::at(&elsewhere, &error))?;
     }
     let explorer = Explorer::bind(&args.addr)?;

@@ -63,7 +63,7 @@ pub(super) fn random(args: &RandomArgs, context: &Context) -> Result<u8, Failure
         })?;
         let trace = Trace::new(without.map_or(NO_RULE, |entry| entry.name), &violation, bounds, &rerun)?;
         let (path, steps) = (dir.write(&format!("{check}.trace"), &trace.to_string())?, trace.steps.len());
-        let stream = violation.story.stream(&trace.title, Some(property));
+        let stream = violation.execution.stream(&trace.title, Some(property));
         context.print(WriteOut::Table, &(draw::text(&stream, text_width()) + "\n"));
         lines.push(format!("trace   {}", path.display()));
         report["trace"] = json!(path.to_string_lossy());

@@ -34,7 +34,7 @@ pub(super) fn replay(
         console.print(&format!("{report:#}\n"));
         return Ok(if replayed.is_ok() { exit::OK } else { exit::DATA });
     }
-    let (mut story, trace) = replayed.map_err(|error| invalid(&args.file, error))?;
+    let (mut execution, trace) = replayed.map_err(|error| invalid(&args.file, error))?;
     let steps = trace.steps.len();
     if let Some(to) = args.to.filter(|to| *to > steps) {
         return Err(Failure::usage(format!("--to {to}: the trace has only {steps} steps")));
@@ -42,12 +42,15 @@ pub(super) fn replay(
     if let Some(more) = args.continue_for {
         console.note(&format!("continues at random with --seed {seed}"));
         let model = RaftModel::new(trace.setup().map_err(|error| invalid(&args.file, error))?);
-        if !walk::extend(&model, &mut story, *seed, more) {
+        if !walk::extend(&model, &mut execution, *seed, more) {
             console.note("no further step is possible within these bounds");
         }
     }
-    let mut stream =
-        if args.continue_for.is_some() { story.stream(&trace.title, None) } else { trace.stream(&story) };
+    let mut stream = if args.continue_for.is_some() {
+        execution.stream(&trace.title, None)
+    } else {
+        trace.stream(&execution)
+    };
     if let Some(name) = args.hide.iter().find(|name| !stream.servers.contains(name)) {
         return Err(Failure::usage(format!("--hide {name}: the servers are {}", stream.servers.join(", "))));
     }

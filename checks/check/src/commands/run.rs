@@ -148,7 +148,7 @@ impl Run<'_> {
             let (name, trace) = (check.name, Trace::new(NO_RULE, violation, &setup.bounds, &report.rerun)?);
             self.dir.write(
                 &format!("{name}-{world}.html"),
-                &page_within(trace.stream(&violation.story), BYTES_MAX),
+                &page_within(trace.stream(&violation.execution), BYTES_MAX),
             )?;
             report.trace = Some(self.dir.write(&format!("{name}-{world}.trace"), &trace.to_string())?);
         }

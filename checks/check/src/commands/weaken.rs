@@ -107,7 +107,7 @@ fn report(
     let path = path.transpose()?.map(|path| path.display().to_string());
     let (violation, holds) = (without_rule.violation.as_ref(), with_rule.is_complete());
     let (steps, mark) =
-        (violation.map(|violation| violation.story.steps.len()), mark(experiment.verdict(), console));
+        (violation.map(|violation| violation.execution.steps.len()), mark(experiment.verdict(), console));
     if has_details && context.common.write_out == WriteOut::Table {
         let without = match steps {
             Some(steps) => format!("without this rule, {property} is violated after {steps} steps"),
@@ -121,7 +121,7 @@ fn report(
         let states = grouped(with_rule.report.progress.states);
         console.print(&format!("{mark} {name}: {without}\n  With the rule, it {with} in the same world ({states} states, {ending}).\n"));
         if let Some((violation, path)) = violation.zip(path.as_ref()) {
-            console.print(&format!("\n{}\n", draw::text(&entry.stream(&violation.story), text_width())));
+            console.print(&format!("\n{}\n", draw::text(&entry.stream(&violation.execution), text_width())));
             console.note(&format!("trace   {path}"));
         }
     } else if context.common.write_out != WriteOut::Json {

@@ -194,7 +194,7 @@ impl Pair<'_> {
 /// new leader whose messages it receives.
 ///
 /// This happens if the core's thread is stopped and the others run. A machine that stops completely does not answer at all.
-pub fn frozen(facts: &Facts, server: &Server) -> Vec<Silence> {
+pub fn stalled(facts: &Facts, server: &Server) -> Vec<Silence> {
     let ignores = |sample: &Sample, other: &Server| {
         let leads = other.at(sample.at_us).is_some_and(|other| other.is_leader() && other.term > sample.term);
         leads && sample.heard_ms(&other.name).is_some_and(|ms| ms * 1000 < facts.election_us / 2)

@@ -204,17 +204,17 @@ impl Run {
         let all: Vec<_> =
             all.map(|server| server.observed(server.raft.log().base().index, &self.applied_log)).collect();
         let changed = || all.iter().copied().filter(|server| id.is_none_or(|id| id == server.id()));
-        self.checks.check(When::Change, |property| match property.check {
+        let pairs = changed().flat_map(|a| {
+            all.iter().filter(move |b| b.id() != a.id()).map(move |b| {
+                let end = a.raft.log().last().index.min(b.raft.log().last().index);
+                let from = Index(if id.is_some() { end.0.saturating_sub(COMPARED_MAX) } else { 0 });
+                let after = a.after.max(b.after).max(from);
+                (Observed { after, ..a }, Observed { after, ..*b })
+            })
+        });
+        self.checks.check_with_pairs(When::Change, &pairs, |property| match property.check {
             Check::One(judge) => changed().try_for_each(judge),
             Check::All(judge) => judge(&all),
-            Check::Pair(judge) => changed().try_for_each(|a| {
-                all.iter().filter(|b| b.id() != a.id()).try_for_each(|b| {
-                    let end = a.raft.log().last().index.min(b.raft.log().last().index);
-                    let from = Index(if id.is_some() { end.0.saturating_sub(COMPARED_MAX) } else { 0 });
-                    let after = a.after.max(b.after).max(from);
-                    judge(Observed { after, ..a }, Observed { after, ..*b })
-                })
-            }),
             _ => Ok(()),
         });
     }

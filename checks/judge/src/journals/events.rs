@@ -8,12 +8,14 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::convert::Infallible;
 use std::mem;
 
-use raftlab_checker::{explain, stream};
-use raftlab_core::{Answer, AppendResult, Body, Command, Entry, Index, Input, NodeId, Payload, Raft, Timer};
+use raftlab_checker::explain::{self, Reason};
+use raftlab_checker::stream;
+use raftlab_core::{AppendResult, Body, Command, Entry, Index, Input, NodeId, Payload, Raft, Timer};
 use raftlab_model::{self as model, StepOutput, Tick};
 use raftlab_node::kv::{self, Operation};
-use raftlab_viewer::stream::{Event, Kind, Mark, Message, ServerState, Stream, Violation};
+use raftlab_viewer::stream::{EntryKind, Event, Kind, Mark, Message, ServerState, Stream, Violation};
 
+use super::properties::Violated;
 use super::server::{Server, StepResult};
 
 /// Number of log entries that a state shows.
@@ -166,15 +168,13 @@ impl Events {
     fn catch_up(&mut self, id: NodeId, after: BTreeMap<String, ServerState>) {
         let event = match self.last_commit.take() {
             Some((at, leader, index)) => {
-                let because = vec!["a majority has it on disk (§5.3)".to_string()];
+                let because = [Reason::of_unseen_commit()];
                 let event =
-                    event(at, leader, Kind::Commit, format!("{leader} commits index {index}"), because);
+                    event(at, leader, Kind::Commit, format!("{leader} commits index {index}"), &because);
                 Event { mark: Some(Mark::Commit), ..event }
             }
             None if after.is_empty() => return,
-            None => {
-                event(self.left_out_at, id, Kind::Other, "steps that are left out".to_string(), Vec::new())
-            }
+            None => event(self.left_out_at, id, Kind::Other, "steps that are left out".to_string(), &[]),
         };
         self.list.push(Event { after, ..event });
     }
@@ -192,21 +192,20 @@ impl Events {
         }
     }
 
-    /// Records that the last step violates a property. Marks the servers that `text` names as involved, or server `id`
-    /// if it names none. `servers` are all servers after the step.
-    pub fn violate(&mut self, id: NodeId, property: &str, text: &str, servers: &BTreeMap<NodeId, Server>) {
+    /// Records that the last step violates a property. Server `id` took it, and `servers` are all servers after it.
+    pub fn violate(&mut self, id: NodeId, violated: &Violated, servers: &BTreeMap<NodeId, Server>) {
         if self.changed.contains(&id) {
             // The violating step is not in `list`: add an event that shows its result.
             let after = self.changed_states(servers, None);
             self.catch_up(id, after);
         }
         if let Some(last) = self.list.last_mut() {
-            let names: Vec<_> = self.states.keys().map(ToString::to_string).collect();
-            let mut violation = Violation::new(property, readable(text.to_string()), &names);
-            if violation.servers.is_empty() {
-                violation.servers.push(id.to_string());
-            }
-            last.violation.get_or_insert(violation);
+            let involved = violated.pair.map_or(vec![id], Vec::from);
+            last.violation.get_or_insert(Violation {
+                property: violated.property.to_string(),
+                text: readable(violated.why.clone()),
+                servers: involved.iter().map(ToString::to_string).collect(),
+            });
             last.mark = Some(Mark::Violation);
         }
     }
@@ -264,8 +263,8 @@ impl Events {
     }
 }
 
-fn event(at: u64, id: NodeId, kind: Kind, label: String, because: Vec<String>) -> Event {
-    Event { at, kind, server: Some(id.to_string()), label, because, ..Event::default() }
+fn event(at: u64, id: NodeId, kind: Kind, label: String, because: &[Reason]) -> Event {
+    Event { at, kind, server: Some(id.to_string()), label, ..stream::explained(because) }
 }
 
 /// Returns whether a step has changed the role or the term.
@@ -311,7 +310,12 @@ fn has_named(message: &raftlab_core::Message) -> bool {
 /// Returns whether a command is a client's write that is not from a load generator, judging by its key.
 fn is_named(command: &Command) -> bool {
     let Ok(kv::Command::Execute { operation, .. }) = kv::Command::decode(command) else { return false };
-    !GENERATED.iter().any(|start| operation.key().0.starts_with(start))
+    !is_generated(&operation.key().0)
+}
+
+/// Returns whether a key is one that load generators write.
+pub fn is_generated(key: &[u8]) -> bool {
+    GENERATED.iter().any(|start| key.starts_with(start))
 }
 
 /// Describes a step and its reasons. `is` is the server after the step, in the form of the model.
@@ -322,18 +326,11 @@ fn describe(
     (server, is): (&Server, &model::Server),
     done: &StepResult,
 ) -> Event {
+    let told = |(kind, label, reason)| event(at, id, kind, label, &[reason]);
     let input = match cause {
-        Cause::Start => {
-            let because =
-                vec!["a server continues with the term, vote and log on its disk (§5.1)".to_string()];
-            return event(at, id, Kind::Restart, format!("{id} starts"), because);
-        }
-        Cause::Input(Input::Reconfigure(change)) => {
-            return asked(at, id, &change.to_string(), "D 4.1", done.answer);
-        }
-        Cause::Input(Input::Transfer(to)) => {
-            return asked(at, id, &format!("transfer leadership to {to}"), "D 3.10", done.answer);
-        }
+        Cause::Start => return told((Kind::Restart, format!("{id} starts"), Reason::of_start())),
+        Cause::Input(Input::Reconfigure(change)) => return told(explain::change(id, change, done.answer)),
+        Cause::Input(Input::Transfer(to)) => return told(explain::transfer(id, *to, done.answer)),
         Cause::Input(input) => model_event(input),
     };
     let was = server.in_model(&server.before);
@@ -341,8 +338,7 @@ fn describe(
     let Ok(waiting) = server.unsynced().persist(|_| Ok::<(), Infallible>(()));
     let sent = done.sent.iter().cloned().chain(waiting.messages).collect();
     let output = StepOutput { sent, written: Vec::new() };
-    let because =
-        explain::explain(&was, &input, is, &output).into_iter().map(|reason| readable(reason.text)).collect();
+    let because = explain::explain(&was, &input, is, &output);
     let (kind, label) = explain::describe(id, &input);
     let removed = done.unchanged_to.map_or(&[][..], |index| was.raft.log().after(index, usize::MAX));
     let label = match removed {
@@ -350,30 +346,19 @@ fn describe(
         [first, rest @ ..] => {
             format!("{id} deletes uncommitted entries{}, and {} more", entry_text(first), rest.len())
         }
-        [] => return event(at, id, kind, label, because),
+        [] => return event(at, id, kind, label, &because),
     };
-    event(at, id, Kind::Truncate, label, because)
-}
-
-/// Describes the request of an operator. If the server refuses it, the event has the reason.
-fn asked(at: u64, id: NodeId, request: &str, section: &str, answer: Option<Answer>) -> Event {
-    let (kind, verb, because) = match answer {
-        Some(Answer::Refused(refusal)) => (Kind::Refusal, "refuses to", refusal.to_string()),
-        Some(Answer::NotLeader { .. }) => (Kind::Client, "refuses to", format!("{id} is not the leader")),
-        _ => (Kind::Client, "is asked to", "an operator asked for it".to_string()),
-    };
-    event(at, id, kind, format!("{id} {verb} {request}"), vec![format!("{because} ({section})")])
+    event(at, id, Kind::Truncate, label, &because)
 }
 
 /// Returns the text for an entry, such as `: x=1 (index 5, term 2)`. Only the index and term are shown for no-ops, new
 /// sessions and generated load.
 fn entry_text(entry: &Entry) -> String {
-    let is_shown = match &entry.payload {
-        Payload::Noop => false,
-        Payload::Command(command) => is_named(command),
-        Payload::Membership(_) => true,
+    let text = match &entry.payload {
+        Payload::Command(command) if is_named(command) => format!(": {}", describe_command(command).1),
+        Payload::Membership(members) => format!(": {members}"),
+        Payload::Noop | Payload::Command(_) => String::new(),
     };
-    let text = if is_shown { format!(": {}", payload_text(&entry.payload)) } else { String::new() };
     format!("{text} (index {}, term {})", entry.id.index, entry.id.term)
 }
 
@@ -400,18 +385,17 @@ fn model_event(input: &Input) -> model::Event {
 
 /// Returns the state of a server, with its newest log entries.
 fn state_of(server: &model::Server) -> ServerState {
-    let mut state = stream::recent_state(server, ENTRIES_MAX, payload_text);
+    let mut state = stream::recent_state(server, ENTRIES_MAX, describe_command);
     make_readable(&mut state);
     state
 }
 
 fn make_readable(state: &mut ServerState) {
-    let values = state.log.iter_mut().map(|entry| &mut entry.value);
-    values.chain([&mut state.disk.log]).chain(&mut state.unsynced).for_each(replace);
+    state.unsynced.iter_mut().chain([&mut state.disk.log]).for_each(replace);
 }
 
 /// Replaces encoded commands by text in events that the model produced from the servers of a real run.
-pub fn make_story_readable(stream: &mut Stream) {
+pub fn decode_commands(stream: &mut Stream) {
     stream.initial.values_mut().for_each(make_readable);
     for event in &mut stream.events {
         event.after.values_mut().for_each(make_readable);
@@ -426,6 +410,9 @@ fn replace(text: &mut String) {
 }
 
 /// Replaces encoded commands of the key-value store by text: `x=1` for `0x0100…`.
+///
+/// The core does not know what a command means, and prints its bytes. This only translates that notation, wherever it
+/// stands. It does not depend on the words around it.
 fn readable(text: String) -> String {
     if !text.contains("0x") {
         return text;
@@ -445,12 +432,13 @@ fn readable(text: String) -> String {
     result
 }
 
-/// Returns the content of an entry as text, such as `x=1`.
-fn payload_text(payload: &Payload) -> String {
-    match payload {
-        Payload::Command(command) => kv::Command::decode(command)
-            .map_or_else(|_| command.to_string(), |command| command_text(&command)),
-        _ => payload.to_string(),
+/// Returns the kind of a command, and its text, such as `x=1`.
+pub fn describe_command(command: &Command) -> (EntryKind, String) {
+    match kv::Command::decode(command) {
+        Ok(open @ kv::Command::Open) => (EntryKind::Session, command_text(&open)),
+        Ok(decoded) if is_named(command) => (EntryKind::Command, command_text(&decoded)),
+        Ok(decoded) => (EntryKind::Routine, command_text(&decoded)),
+        Err(_) => (EntryKind::Command, command.to_string()),
     }
 }
 

@@ -5,7 +5,7 @@
 //! the part of the logs that changed. A property that held before a step still holds for everything that the step did
 //! not touch.
 
-use raftlab_core::Index;
+use raftlab_core::{Index, NodeId};
 use raftlab_model::{Check, CheckResult, Observed, Property};
 
 use super::applied_log::AppliedLog;
@@ -107,7 +107,18 @@ pub struct PropertyChecks {
     /// Result for each property.
     pub all: Vec<CheckedProperty>,
     /// Violations that were not reported yet.
-    new_violations: Vec<(&'static str, String)>,
+    new_violations: Vec<Violated>,
+}
+
+/// A violation of a property.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Violated {
+    /// Name of the property.
+    pub property: &'static str,
+    /// What was found.
+    pub why: String,
+    /// The two servers that violate it together, if it is about pairs.
+    pub pair: Option<[NodeId; 2]>,
 }
 
 impl Default for PropertyChecks {
@@ -119,19 +130,35 @@ impl Default for PropertyChecks {
 }
 
 impl PropertyChecks {
-    /// Returns the violations since the last call: the name of each property, and what was found. Each property is
-    /// reported once.
-    pub fn new_violations(&mut self) -> Vec<(&'static str, String)> {
+    /// Returns the violations since the last call. Each property is reported once.
+    pub fn new_violations(&mut self) -> Vec<Violated> {
         std::mem::take(&mut self.new_violations)
     }
 
     /// Calls `check` for every property that `when` triggers and that is not violated yet.
-    pub(super) fn check(&mut self, when: When, mut check: impl FnMut(&'static Property) -> CheckResult) {
+    fn check(&mut self, when: When, check: impl FnMut(&'static Property) -> CheckResult) {
+        self.check_with_pairs(when, &std::iter::empty(), check);
+    }
+
+    /// Checks every property that `when` triggers and that is not violated yet: those about pairs on `pairs`, and the
+    /// others by `check`.
+    pub(super) fn check_with_pairs<'a>(
+        &mut self,
+        when: When,
+        pairs: &(impl Iterator<Item = (Observed<'a>, Observed<'a>)> + Clone),
+        mut check: impl FnMut(&'static Property) -> CheckResult,
+    ) {
         for checked in self.all.iter_mut().filter(|checked| checked.when == when && !checked.is_violated) {
             checked.times += 1;
-            if let Err(why) = check(checked.property) {
+            let found = match checked.property.check {
+                Check::Pair(judge) => {
+                    pairs.clone().find_map(|(a, b)| Some((judge(a, b).err()?, Some([a.id(), b.id()]))))
+                }
+                _ => check(checked.property).err().map(|why| (why, None)),
+            };
+            if let Some((why, pair)) = found {
                 checked.is_violated = true;
-                self.new_violations.push((checked.property.name, why));
+                self.new_violations.push(Violated { property: checked.property.name, why, pair });
             }
         }
     }
@@ -163,9 +190,9 @@ impl PropertyChecks {
 
     /// Checks the properties that `when` triggers on these servers, all together or in pairs with the first one.
     pub(super) fn check_servers(&mut self, when: When, servers: &[Observed]) {
-        self.check(when, |property| match property.check {
+        let pairs = servers.iter().skip(1).map(|other| (servers[0], *other));
+        self.check_with_pairs(when, &pairs, |property| match property.check {
             Check::All(judge) => judge(servers),
-            Check::Pair(judge) => servers[1..].iter().try_for_each(|other| judge(servers[0], *other)),
             _ => Ok(()),
         });
     }

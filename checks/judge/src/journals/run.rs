@@ -11,7 +11,7 @@ use raftlab_viewer::Verdict;
 use super::applied_log::AppliedLog;
 use super::events::{Cause, Events};
 use super::figures::Figures;
-use super::properties::{PropertyChecks, When};
+use super::properties::{PropertyChecks, Violated, When};
 use super::read::{self, Position, ServerJournals, missing};
 use super::report::{FindingKind, ReplayFinding, Report, Totals, refused};
 use super::sent_messages::SentMessages;
@@ -191,10 +191,11 @@ impl Run {
 
     /// Adds a finding for each new violation. `event` describes what happened.
     fn report_violations(&mut self, at: Position, event: impl Fn() -> String) {
-        for (property, why) in self.checks.new_violations() {
+        for violated in self.checks.new_violations() {
             if let Some((_, events)) = &mut self.shown {
-                events.violate(at.id, property, &why, &self.servers);
+                events.violate(at.id, &violated, &self.servers);
             }
+            let Violated { property, why, .. } = violated;
             let finding = at.finding(FindingKind::Violated, format!("{}: {why}", event()));
             self.findings.push(ReplayFinding { property: Some(property), ..finding });
         }
@@ -279,8 +280,9 @@ impl Run {
         let result = self.recover(id, config, start).map_err(diverged)?;
         self.process_output(id, &result);
         self.record_event(id, start.real_time, Cause::Start, &result);
-        if let (Some((_, events)), Some(lost)) = (&mut self.shown, lost) {
-            events.violate(id, "confirmed writes survive a restart", &lost, &self.servers);
+        if let (Some((_, events)), Some(why)) = (&mut self.shown, lost) {
+            let violated = Violated { property: "confirmed writes survive a restart", why, pair: None };
+            events.violate(id, &violated, &self.servers);
         }
         if !is_first {
             self.checks.check_step(&self.servers[&id], None, true, &self.applied_log);
@@ -407,7 +409,7 @@ impl Run {
         let message = format!("on {:?}: {why}", taken.input);
         if matches!(recorded, RecordedOutcome::Panic) && *core_panicked {
             self.checks.record(When::Replay, &Err(why.clone()));
-            let property = self.checks.new_violations().first().map(|(name, _)| *name);
+            let property = self.checks.new_violations().first().map(|violated| violated.property);
             return ReplayFinding { property, ..at.finding(FindingKind::Violated, message) };
         }
         at.finding(FindingKind::Diverged, message)

@@ -76,7 +76,7 @@ fn a_received_snapshot_must_have_been_taken_by_a_server() {
 fn violations(steps: impl FnOnce(&mut Run)) -> Vec<&'static str> {
     let mut run = run();
     steps(&mut run);
-    run.checks.new_violations().into_iter().map(|(name, _)| name).collect()
+    run.checks.new_violations().into_iter().map(|violated| violated.property).collect()
 }
 
 #[test]

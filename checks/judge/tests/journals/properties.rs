@@ -45,8 +45,11 @@ fn a_leader_that_truncates_its_log_is_found() {
     server.raft.forget_after(Index(1));
     checks.check_step(&server, Some(Index(1)), false, &applied_log);
     let violations = checks.new_violations();
-    assert_eq!(violations.iter().map(|(name, _)| *name).collect::<Vec<_>>(), ["Leader Append-Only"]);
-    assert!(violations[0].1.contains("its log changed from [1@1 2@1=a] to [1@1]"), "{}", violations[0].1);
+    assert_eq!(
+        violations.iter().map(|violated| violated.property).collect::<Vec<_>>(),
+        ["Leader Append-Only"]
+    );
+    assert!(violations[0].why.contains("its log changed from [1@1 2@1=a] to [1@1]"), "{}", violations[0].why);
 }
 
 #[derive(Debug)]

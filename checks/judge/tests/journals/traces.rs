@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use raftlab_checker::execution::{self, Execution};
 use raftlab_checker::gallery;
-use raftlab_checker::story::{self, Story};
 use raftlab_checker::trace::Trace;
 use raftlab_core::{Command, Durable, Input, NodeId, ReadId, Rule, Time, Timer};
 use raftlab_judge::journals::{IncarnationId, Options, When, when};
@@ -116,7 +116,7 @@ fn input(id: NodeId, event: &Event, before: &Server, after: &Server) -> Input {
 }
 
 /// Records a trace. Returns the directory and the options for validation.
-fn record(name: &str, story: &Story, bounds: &Bounds, rule: Rule) -> (PathBuf, Options) {
+fn record(name: &str, execution: &Execution, bounds: &Bounds, rule: Rule) -> (PathBuf, Options) {
     let dir = scratch(&format!("trace-{name}"));
     let mut replay = RecordedReplay {
         dir: dir.clone(),
@@ -127,12 +127,13 @@ fn record(name: &str, story: &Story, bounds: &Bounds, rule: Rule) -> (PathBuf, O
         running: BTreeMap::new(),
         writing: BTreeMap::new(),
     };
-    for server in story.initial.servers() {
+    for server in execution.initial.servers() {
         replay.start(server.raft.id(), Durable::default());
     }
-    for (at, step) in story.steps.iter().enumerate() {
+    for (at, step) in execution.steps.iter().enumerate() {
         if let Some((id, event)) = &step.at {
-            let (before, after) = (story::server(story.before(at), *id), story::server(&step.after, *id));
+            let (before, after) =
+                (execution::server(execution.before(at), *id), execution::server(&step.after, *id));
             replay.replay_event(*id, event, before, after);
         }
     }
@@ -154,8 +155,8 @@ fn violations_found_by_the_checker_are_found_in_journals() {
         if matches!(when(property), When::Never(_)) || setup.bounds.lease().is_some() {
             continue;
         }
-        let story = trace.replay().unwrap();
-        let (dir, options) = record(name, &story, &setup.bounds, rule);
+        let execution = trace.replay().unwrap();
+        let (dir, options) = record(name, &execution, &setup.bounds, rule);
         let on = validate(&dir, &options);
         let off = validate(&dir, &Options { without: Some(rule), ..options });
         let found: Vec<_> = off.findings.iter().filter_map(|finding| finding.property).collect();

@@ -17,7 +17,7 @@ use raftlab_units::Failure;
 
 use self::page::{BEHAVIOURS, Runs, page};
 use super::run::Variant;
-use super::start::{self, On, Start, is_good, print_verdict};
+use super::start::{self, BackendKind, Start, is_good, print_verdict};
 
 /// The scenario that measures latencies. It runs alone, and its journals need five times the space of all others.
 const READS: &str = "reads";
@@ -33,7 +33,7 @@ pub struct AssignmentArgs {
     check: bool,
     /// Systems whose evidence is shown side by side: sim,etcd,hashicorp
     #[arg(long, value_enum, value_name = "WHERE", value_delimiter = ',', default_value = "sim")]
-    on: Vec<On>,
+    on: Vec<BackendKind>,
 }
 
 /// Writes an assignment, or checks one.
@@ -70,18 +70,18 @@ fn scenarios() -> BTreeSet<&'static str> {
     BEHAVIOURS.iter().map(|behaviour| behaviour.scenario).collect()
 }
 
-fn start(on: On, scenario: &str, seed: Option<u64>) -> Result<Start, Failure> {
+fn start(on: BackendKind, scenario: &str, seed: Option<u64>) -> Result<Start, Failure> {
     Variant { on, set: Vec::new() }.named(scenario, seed)
 }
 
 /// Returns the directory of a run, relative to the page.
-fn path(on: On, scenario: &str) -> String {
-    if on == On::Sim { scenario.into() } else { format!("{on}/{scenario}") }
+fn path(on: BackendKind, scenario: &str) -> String {
+    if on == BackendKind::Sim { scenario.into() } else { format!("{on}/{scenario}") }
 }
 
 /// Runs the scenarios that a system supports, each in its directory below `dir`.
 fn play(
-    on: On,
+    on: BackendKind,
     scenarios: impl IntoIterator<Item = &'static str>,
     dir: &Path,
     seed: Option<u64>,
@@ -96,13 +96,13 @@ fn play(
         let report = start.run_in(&dir)?;
         let verdict = report.verdict.verdict;
         // A failed run on a real system is shown on the page. Stop only if it was simulated or interrupted.
-        if !is_good(&report) && (on == On::Sim || verdict == Verdict::Incomplete) {
+        if !is_good(&report) && (on == BackendKind::Sim || verdict == Verdict::Incomplete) {
             return Err(Failure {
                 exit: verdict.exit(),
                 message: format!("{scenario}: {}", report.verdict.summary()),
             });
         }
-        if (on, scenario) == (On::Sim, READS) {
+        if (on, scenario) == (BackendKind::Sim, READS) {
             fs::remove_dir_all(dir.join(JOURNALS))?;
         }
         runs.insert(scenario, Ok(report));
@@ -113,16 +113,20 @@ fn play(
 /// Repeats the simulated runs of an assignment, and compares all their files. The others are judged again.
 fn check(dir: &Path, seed: Option<u64>, console: &Console) -> Result<u8, Failure> {
     let given_page = fs::read_to_string(dir.join(PAGE))?;
-    let has_runs = |on: &On| scenarios().iter().any(|scenario| dir.join(path(*on, scenario)).exists());
-    if !has_runs(&On::Sim) {
+    let has_runs =
+        |on: &BackendKind| scenarios().iter().any(|scenario| dir.join(path(*on, scenario)).exists());
+    if !has_runs(&BackendKind::Sim) {
         let dir = dir.display();
         return Err(Failure::data(format!(
             "{dir} has no simulated runs, and only those can be repeated: use --on sim,…"
         )));
     }
     let repeated = tempfile::tempdir()?;
-    let mut runs = BTreeMap::from([(On::Sim, play(On::Sim, scenarios(), repeated.path(), seed)?)]);
-    for on in On::value_variants().iter().copied().filter(|on| *on != On::Sim && has_runs(on)) {
+    let mut runs =
+        BTreeMap::from([(BackendKind::Sim, play(BackendKind::Sim, scenarios(), repeated.path(), seed)?)]);
+    for on in
+        BackendKind::value_variants().iter().copied().filter(|on| *on != BackendKind::Sim && has_runs(on))
+    {
         console.print(&format!("· Runs on {on} cannot be repeated: the page is compared with their files\n"));
         for scenario in scenarios() {
             let run = match start(on, scenario, seed)?.why_unsupported() {

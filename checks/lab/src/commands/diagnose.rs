@@ -23,7 +23,7 @@ pub struct DiagnoseArgs {
     what: Vec<String>,
     /// Time to watch running servers
     #[arg(long = "for", value_name = "TIME", default_value = "5s", value_parser = raftlab_units::duration)]
-    lasts: Duration,
+    duration: Duration,
     /// Print Prometheus alerts for the same causes instead
     #[arg(long, value_name = "SYSTEM", value_parser = raftlab_diagnose::SYSTEMS_WITH_ALERTS, conflicts_with = "what")]
     alerts: Option<String>,
@@ -37,7 +37,7 @@ pub(super) fn diagnose(args: &DiagnoseArgs, common: &Common, console: &Console) 
     }
     let input = match args.what.as_slice() {
         [dir] if directory::is_run(Path::new(dir)) => of_run(Path::new(dir))?,
-        sources => Input::gather(sources, args.lasts, |note| console.note(note))?,
+        sources => Input::gather(sources, args.duration, |note| console.note(note))?,
     };
     let diagnosis = Diagnosis::of(input);
     console.print(&match common.write_out {
@@ -54,5 +54,5 @@ pub(super) fn diagnose(args: &DiagnoseArgs, common: &Common, console: &Console) 
 ///
 /// Returns an error if the run's files are missing or damaged.
 pub fn of_run(dir: &Path) -> Result<Input, Failure> {
-    Ok(Input::recorded(directory::load(dir)?.monitoring)?.with_logs(dir))
+    Ok(Input::recorded(directory::load(dir)?.monitoring.without_faults())?.with_logs(dir))
 }

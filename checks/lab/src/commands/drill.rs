@@ -8,7 +8,6 @@ use raftlab_cli::Common;
 use raftlab_cli::console::{Console, fit, wrap_paragraphs};
 use raftlab_diagnose::MONITORING;
 use raftlab_live::directory::{self, PAGE, SCRAPES};
-use raftlab_node::event::EventKind;
 use raftlab_runner::record::Samples;
 use raftlab_runner::{Record, Report, simulate};
 use raftlab_scenario::Scenario;
@@ -17,7 +16,7 @@ use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 
 use super::run::Variant;
-use super::start::{self, On, Start, is_good};
+use super::start::{self, BackendKind, Start, is_good};
 
 /// Arguments of `raftlab drill`.
 #[derive(Clone, Debug, Args)]
@@ -106,7 +105,7 @@ pub fn drill(args: &DrillArgs, common: &Common, console: &Console) -> Result<u8,
     let drill = drills.get(number.wrapping_sub(1)).ok_or_else(unknown)?;
     let dir = start::directory(common, "drill")?;
     console.print(&fit(&format!("page    {}\n", drill.page)));
-    let (files, answer, way_to_answer) = if args.variant.on == On::Sim {
+    let (files, answer, way_to_answer) = if args.variant.on == BackendKind::Sim {
         let Record { setup, .. } = simulate_incident(drill, &args.variant, common.seed, &dir)?;
         let about = wrap_paragraphs(setup.scenario.as_ref().map_or("", |scenario| &scenario.about), 8);
         let answer = format!("{}\nwas     {}\n        {about}", drill.cause, setup.rerun());
@@ -132,15 +131,17 @@ pub fn drill(args: &DrillArgs, common: &Common, console: &Console) -> Result<u8,
     Ok(exit::OK)
 }
 
-fn drills(on: On) -> Result<Vec<Drill>, Failure> {
+fn drills(on: BackendKind) -> Result<Vec<Drill>, Failure> {
     let parse = |text: &'static str| {
         let mut parts = text.splitn(3, '\n');
         Some(Drill { page: parts.next()?, cause: parts.next()?, scenario: parts.next()? })
     };
     match on {
-        On::Sim => Ok(SIMULATED.to_vec()),
-        On::Udp => Err(Failure::usage("drills do not run on udp: choose sim, etcd or hashicorp")),
-        On::Etcd | On::Hashicorp => Ok(REAL.split("\n\n").skip(1).filter_map(parse).collect()),
+        BackendKind::Sim => Ok(SIMULATED.to_vec()),
+        BackendKind::Udp => Err(Failure::usage("drills do not run on udp: choose sim, etcd or hashicorp")),
+        BackendKind::Etcd | BackendKind::Hashicorp => {
+            Ok(REAL.split("\n\n").skip(1).filter_map(parse).collect())
+        }
     }
 }
 
@@ -158,7 +159,7 @@ fn simulate_incident(
         if is_good(&report) {
             let mut record = report.record;
             // The servers' events about injected faults would give away the answer.
-            record.monitoring.events.retain(|line| !matches!(line.event.kind, EventKind::Fault { .. }));
+            record.monitoring = record.monitoring.without_faults();
             fs::write(dir.join(MONITORING), serde_json::json!(record.monitoring).to_string())?;
             for server in record.server_names() {
                 fs::write(dir.join(format!("{server}.log")), directory::simulated_log(&record, &server))?;

@@ -15,7 +15,7 @@ use raftlab_scenario::plan::Plan;
 use raftlab_scenario::{Command, Fault, Member, Target, Time};
 use raftlab_units::{Failure, exit};
 
-use super::start::{On, RunOptions, Start};
+use super::start::{BackendKind, RunOptions, Start};
 use crate::random::RandomArgs;
 
 /// Arguments of `raftlab up`.
@@ -41,7 +41,7 @@ pub(super) fn up(
         )));
     }
     let setup = Setup { command: format!("raftlab up --nodes {nodes}"), ..Setup::by_hand(*nodes) };
-    Start::new(On::Udp, setup, common.seed).with(options).run(common, console)
+    Start::new(BackendKind::Udp, setup, common.seed).with(options).run(common, console)
 }
 
 /// Returns what a person can do with a cluster that has just started.

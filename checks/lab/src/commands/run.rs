@@ -16,7 +16,7 @@ use raftlab_units::{Failure, exit};
 use raftlab_viewer::overview::{self, Part};
 use rayon::prelude::*;
 
-use super::start::{self, On, RunOptions, Start};
+use super::start::{self, BackendKind, RunOptions, Start};
 use crate::scenario::library::{self, SCENARIOS};
 
 /// Highest number of servers that `--set servers=N` accepts.
@@ -45,7 +45,7 @@ pub struct RunArgs {
 pub struct Variant {
     /// Where the servers run
     #[arg(long, value_enum, default_value_t, value_name = "WHERE")]
-    pub on: On,
+    pub on: BackendKind,
     /// Change the scenario: servers=5, etcd=PATH, or a flag of `raftlab server`, such as pre-vote=off
     #[arg(long, value_name = "KEY=VALUE")]
     pub set: Vec<String>,

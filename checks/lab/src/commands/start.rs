@@ -27,7 +27,7 @@ const RUN_BYTES_MAX: u64 = 20_000_000;
 /// Environment of the servers: the simulator, or processes on this machine, raftlab's own or those of another system.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, ValueEnum, strum::Display)]
 #[strum(serialize_all = "lowercase")]
-pub enum On {
+pub enum BackendKind {
     /// Simulator, in virtual time
     #[default]
     Sim,
@@ -57,35 +57,36 @@ pub struct RunOptions {
 #[derive(Clone, Debug)]
 pub struct Start {
     /// Environment of the servers.
-    pub on: On,
+    pub on: BackendKind,
     /// Settings of the run.
     pub setup: Setup,
     keeps_data: bool,
 }
 
-impl On {
+impl BackendKind {
     /// Returns the launcher of the processes. `None` for the simulator.
     pub fn launcher(self) -> Option<&'static dyn Launcher> {
         match self {
-            On::Sim => None,
-            On::Udp => Some(&Live::<Node>(PhantomData)),
-            On::Etcd => Some(&Live::<Etcd>(PhantomData)),
-            On::Hashicorp => Some(&Live::<Hashicorp>(PhantomData)),
+            BackendKind::Sim => None,
+            BackendKind::Udp => Some(&Live::<Node>(PhantomData)),
+            BackendKind::Etcd => Some(&Live::<Etcd>(PhantomData)),
+            BackendKind::Hashicorp => Some(&Live::<Hashicorp>(PhantomData)),
         }
     }
 
     /// Returns the option `--on` for a command line, after a space. Empty for the simulator, which is the default.
     pub fn option(self) -> String {
-        if self == On::Sim { String::new() } else { format!(" --on {self}") }
+        if self == BackendKind::Sim { String::new() } else { format!(" --on {self}") }
     }
 }
 
 impl Start {
     /// Prepares a run. Without a seed here or in the scenario, the simulator uses the one for which the scenario was written,
     /// and processes get a random one.
-    pub fn new(on: On, setup: Setup, seed: Option<u64>) -> Start {
+    pub fn new(on: BackendKind, setup: Setup, seed: Option<u64>) -> Start {
         let seed = seed.or_else(|| setup.scenario.as_ref()?.seed());
-        let seed = seed.unwrap_or_else(|| if on == On::Sim { setup.seed } else { super::random_seed() });
+        let seed =
+            seed.unwrap_or_else(|| if on == BackendKind::Sim { setup.seed } else { super::random_seed() });
         Start { on, setup: Setup { seed, ..setup }, keeps_data: false }
     }
 

@@ -45,7 +45,7 @@ fn a_scenario_plays() {
 #[test]
 fn a_story_soon_reaches_its_point() {
     at_both_widths(|_, page| {
-        page.click("The deleted write");
+        page.click("The truncated write");
         page.wait("the deleted entry", || {
             let current = page.evaluate("document.querySelector('[aria-current=step]')?.textContent");
             current.as_str().is_some_and(|event| event.contains("n1 deletes")).then_some(())

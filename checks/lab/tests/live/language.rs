@@ -2,7 +2,7 @@
 
 use std::process::Command as Process;
 
-use raftlab_lab::commands::start::On;
+use raftlab_lab::commands::start::BackendKind;
 use raftlab_lab::scenario::{Scenario, library, syntax};
 use serde_json::Value;
 
@@ -11,7 +11,7 @@ use crate::support::{Lab, all_output, fresh_dir, run_script};
 const EVERY_LINE: &str = include_str!("every-line.scenario");
 
 fn runs_on_processes(scenario: &Scenario) -> bool {
-    On::Udp.launcher().expect("a launcher").why_unsupported(scenario, &[]).is_none()
+    BackendKind::Udp.launcher().expect("a launcher").why_unsupported(scenario, &[]).is_none()
 }
 
 /// `.ci/all` runs the built-in scenarios on real processes, and the next test runs the other one.

@@ -78,7 +78,8 @@ pub fn start<S: System>(processes: &Processes<S>, load: &Load) -> Result<(), Fai
         counted.lock().count(operation);
         run.add_operation(operation.clone());
     };
-    let running = load::start(&plan, Limits { duration: load.lasts, ..Limits::default() }, connect, record)?;
+    let running =
+        load::start(&plan, Limits { duration: load.duration, ..Limits::default() }, connect, record)?;
     let (supervised, run) =
         (tokio::spawn(supervise(processes.clone(), running, tally)), Arc::clone(&processes.run));
     tokio::spawn(async move {

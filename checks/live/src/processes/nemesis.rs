@@ -151,12 +151,12 @@ pub(super) fn check_tracer(fault: &str) -> Result<(), Failure> {
 pub async fn inject<S: System>(processes: &Processes<S>, injection: Injection) -> Result<(), Failure> {
     let nemesis = &processes.nemesis;
     match injection {
-        Injection::Pause(server, lasts) => {
+        Injection::Pause(server, duration) => {
             let process = processes.process_of(server).filter(|process| process.signal(Signal::STOP));
             let process = process.ok_or_else(|| Failure::data(format!("{server} is not running")))?;
             nemesis.of(server).fired.increment(Counter::Pause);
             tokio::spawn(async move {
-                tokio::time::sleep(lasts).await;
+                tokio::time::sleep(duration).await;
                 process.signal(Signal::CONT);
             });
         }

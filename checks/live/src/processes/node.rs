@@ -151,8 +151,8 @@ impl System for Node {
                 nemesis::check_tracer("`fail-write`")?;
                 nemesis::inject(processes, injection).await
             }
-            Injection::Pause(server, lasts) => {
-                let ms = u64::try_from(lasts.as_millis()).unwrap_or(u64::MAX);
+            Injection::Pause(server, duration) => {
+                let ms = u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
                 tell(processes, server, &ChaosRequest::Pause { ms }).await
             }
             Injection::Link(from, to, fault) => {

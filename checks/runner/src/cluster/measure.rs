@@ -57,7 +57,7 @@ pub async fn measure(cluster: &Cluster, measure: &Measure) -> Result<(), Failure
     let work = || backend.work(leader.filter(|_| load.reads.1 == 0)?);
     let before = work();
     if before.is_some() {
-        backend.sleep(load.lasts.unwrap_or_default()).await;
+        backend.sleep(load.duration.unwrap_or_default()).await;
     }
     let idle = since(before, work());
     let (report, busy) = window(cluster, load, work).await?;
@@ -92,10 +92,10 @@ async fn window(
     load: &Load,
     work: impl Fn() -> Option<Work>,
 ) -> Result<(Report, Option<Work>), Failure> {
-    let (Cluster { run, backend, .. }, duration) = (cluster, load.lasts.unwrap_or_default());
+    let (Cluster { run, backend, .. }, duration) = (cluster, load.duration.unwrap_or_default());
     let warm_up = duration / WARM_UP_PARTS;
     run.swap_window(Some(Report::new(run.now() + micros(warm_up))));
-    let load = Load { lasts: Some(warm_up + duration), ..load.clone() };
+    let load = Load { duration: Some(warm_up + duration), ..load.clone() };
     crate::play::act::start_load(cluster, &load, Box::new(|_| {}))
         .inspect_err(|_| _ = run.swap_window(None))?;
     backend.sleep(warm_up).await;

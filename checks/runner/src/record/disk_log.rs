@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use raftlab_viewer::stream::EntryKind;
 use serde::{Deserialize, Serialize};
 
 /// The writes of all servers, by name.
@@ -26,6 +27,8 @@ pub enum DiskWrite {
         index: u64,
         /// Term.
         term: u64,
+        /// Kind of the content.
+        kind: EntryKind,
         /// Content for people, such as `x=1`.
         value: String,
         /// Digest of the whole content.

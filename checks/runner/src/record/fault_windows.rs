@@ -77,7 +77,7 @@ pub fn fault_windows(record: &Record) -> Vec<FaultWindow> {
         }
         let Some(kind) = change.fault_kind() else { continue };
         let until_us = match change.fault() {
-            Some(Fault::Pause { lasts, .. }) => change.at_us.saturating_add(micros(*lasts)),
+            Some(Fault::Pause { duration, .. }) => change.at_us.saturating_add(micros(*duration)),
             // A clock jumps once, and then runs on at its rate.
             Some(Fault::Jump { .. }) => change.at_us,
             _ => {

@@ -33,8 +33,8 @@ struct Tally {
 /// An injected fault, or a kind of fault, that must take effect at least once. Otherwise the run proves nothing about it.
 #[derive(Clone, Debug)]
 struct ExpectedFault {
-    /// Description for people.
-    text: String,
+    /// Description for people. `None` stands for all faults with this counter.
+    text: Option<String>,
     /// The servers where it may fire.
     servers: Vec<NodeId>,
     /// Name of its counter.
@@ -77,17 +77,20 @@ impl FaultCounts {
 
     /// Registers an injected fault. It has to fire from now on, at one of these servers at least.
     pub fn expect(&mut self, text: &str, servers: Vec<NodeId>, fault: &'static str) {
+        self.declare(Some(text.to_string()), servers, fault);
+    }
+
+    fn declare(&mut self, text: Option<String>, servers: Vec<NodeId>, fault: &'static str) {
         let before = servers.iter().map(|server| self.fired(*server, fault)).sum();
-        self.declared.push(ExpectedFault { text: text.to_string(), servers, fault, before });
+        self.declared.push(ExpectedFault { text, servers, fault, before });
     }
 
     /// Requires that at least one fault with the counter `fault` takes effect, but not each of them. This suits random
     /// faults, which may be injected too late to have an effect.
     pub fn expect_kind(&mut self, fault: &'static str, servers: &[NodeId]) {
-        const KIND: &str = "all faults of this kind";
-        let is_kind = |declared: &ExpectedFault| declared.fault == fault && declared.text == KIND;
+        let is_kind = |declared: &ExpectedFault| declared.fault == fault && declared.text.is_none();
         let Some(at) = self.declared.iter().position(is_kind) else {
-            return self.expect(KIND, servers.to_vec(), fault);
+            return self.declare(None, servers.to_vec(), fault);
         };
         for server in servers {
             if !self.declared[at].servers.contains(server) {
@@ -102,6 +105,7 @@ impl FaultCounts {
         let count = |declared: &ExpectedFault| {
             let ExpectedFault { text, servers, fault, before } = declared;
             let fired: u64 = servers.iter().map(|server| self.fired(*server, fault)).sum();
+            let text = text.as_deref().unwrap_or("all faults of this kind");
             FaultCount { fault: format!("{text} ({fault})"), fired: fired - before }
         };
         self.declared.iter().map(count).collect()

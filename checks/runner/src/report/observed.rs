@@ -8,13 +8,15 @@ mod writes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hasher};
 
+use raftlab_checker::explain::Reason;
+use raftlab_explorer::raft::{self, Placed};
 use raftlab_judge::journals::{Commit, Events, Figures, ServerFigures};
 use raftlab_node::event::EventKind;
 use raftlab_node::role::Role;
 use raftlab_observe::{EventLine, Sample};
 use raftlab_units::format::grouped;
 use raftlab_viewer::Verdict;
-use raftlab_viewer::stream::{self, Event, Kind, LogEntry, Mark, ServerState};
+use raftlab_viewer::stream::{self, EntryKind, Event, Kind, LogEntry, Mark, Progress, ServerState};
 
 use super::{Check, Replay};
 use crate::record::Record;
@@ -92,7 +94,7 @@ struct Log<'a> {
 }
 
 /// An entry with its content, and the digest of the content.
-type Entry<'a> = (Id, &'a str, u64);
+type Entry<'a> = (Id, (EntryKind, &'a str), u64);
 
 impl<'a> Log<'a> {
     fn replay(writes: &'a [DiskWrite]) -> Log<'a> {
@@ -111,13 +113,13 @@ impl<'a> Log<'a> {
             DiskWrite::Entry { index, .. } | DiskWrite::Snapshot { index, .. }
                 if *index <= self.snapshot.0 => {}
             DiskWrite::Key(_) => {}
-            DiskWrite::Entry { index, term, value, digest } => {
+            DiskWrite::Entry { index, term, kind, value, digest } => {
                 let keep = self.entries.partition_point(|((other, _), ..)| other < index);
                 let removed = self.entries.split_off(keep);
                 if !removed.is_empty() {
                     self.truncated.push(removed);
                 }
-                self.entries.push(((*index, *term), value, *digest));
+                self.entries.push(((*index, *term), (*kind, value), *digest));
             }
             DiskWrite::Snapshot { index, term } => {
                 // The log stays only if it has the snapshot's last entry (§7).
@@ -154,29 +156,23 @@ fn votes(logs: &Logs) -> Option<String> {
 
 /// Returns two servers whose logs have the same entry with another content or after another entry, if there are any.
 fn matching(logs: &Logs) -> Option<String> {
-    let mut known: BTreeMap<Id, (&String, u64, Option<u64>)> = BTreeMap::new();
-    for (server, writes) in logs {
+    let held = logs.iter().flat_map(|(server, writes)| {
         let mut log = Log::default();
-        for write in writes {
+        writes.iter().filter_map(move |write| {
             log.apply(write);
-            let DiskWrite::Entry { index, term, digest, .. } = write else { continue };
-            let before = log.term_at(index.saturating_sub(1));
-            let (first, other, preceding) = known.entry((*index, *term)).or_insert((server, *digest, before));
-            let is_same = other == digest && preceding.zip(before).is_none_or(|(one, other)| one == other);
-            if !is_same {
-                return Some(format!("{first} and {server} disagree about entry {index} of term {term}"));
-            }
-            *preceding = preceding.or(before);
-        }
-    }
-    None
+            let &DiskWrite::Entry { index, term, digest, .. } = write else { return None };
+            let previous_term = log.term_at(index.saturating_sub(1));
+            Some((server, Placed { index, term, previous_term, value: digest }))
+        })
+    });
+    let ([first, second], Placed { index, term, .. }) = raft::log_matching(held).err()?;
+    Some(format!("{first} and {second} disagree about entry {index} of term {term}"))
 }
 
 /// Returns two servers that committed different entries with the same index, if there are any.
 /// Entries with the same index and term are compared by [`matching`].
 fn committed(logs: &Logs) -> Option<String> {
-    let mut known: BTreeMap<u64, (&String, u64)> = BTreeMap::new();
-    for (server, writes) in logs {
+    let committed = logs.iter().flat_map(|(server, writes)| {
         let (mut log, mut ids) = (Log::default(), Vec::new());
         for write in writes {
             if let DiskWrite::Snapshot { index, term } = write {
@@ -188,14 +184,11 @@ fn committed(logs: &Logs) -> Option<String> {
             }
             log.apply(write);
         }
-        for (index, term) in ids.into_iter().chain(log.committed().map(|(id, ..)| *id)) {
-            let (first, other) = known.entry(index).or_insert((server, term));
-            if *other != term {
-                return Some(format!("{first} and {server} committed different entries with index {index}"));
-            }
-        }
-    }
-    None
+        ids.extend(log.committed().map(|(id, ..)| *id));
+        ids.into_iter().map(move |(index, term)| (server, index, term))
+    });
+    let ([first, second], index) = raft::state_machine_safety(committed).err()?;
+    Some(format!("{first} and {second} committed different entries with index {index}"))
 }
 
 /// Returns the terms and committed entries of each server, and the advances of commitIndex that the samples show.
@@ -282,7 +275,7 @@ fn events(record: &Record, logs: &Logs, figures: &Figures) -> Events {
     list.extend(starts.iter().map(|(at, server)| start(*at, server)));
     list.extend(figures.commits.iter().map(|commit| Event {
         mark: Some(Mark::Commit),
-        because: vec!["a majority has it (§5.3)".into()],
+        because: vec![Reason::of_unseen_commit().text],
         ..new(
             commit.at_us,
             Kind::Commit,
@@ -344,8 +337,10 @@ fn new(at: u64, kind: Kind, server: &str, label: String) -> Event {
 }
 
 fn start(at: u64, server: &str) -> Event {
-    let because = vec!["a server continues with the term, vote and log on its disk (§5.1)".into()];
-    Event { because, ..new(at, Kind::Restart, server, format!("{server} starts")) }
+    Event {
+        because: vec![Reason::of_start().text],
+        ..new(at, Kind::Restart, server, format!("{server} starts"))
+    }
 }
 
 fn event(line: &EventLine, logs: &Logs) -> Option<Event> {
@@ -371,8 +366,8 @@ fn removed(line: &EventLine, logs: &Logs) -> Option<String> {
     let index = truncated_from(line)?;
     let log = Log::replay(logs.get(server)?);
     let removed = log.truncated.into_iter().find(|entries| entries[0].0.0 == index)?;
-    let ((index, term), value, _) = removed[0];
-    let value = if value == "no-op" { String::new() } else { format!(": {value}") };
+    let ((index, term), (kind, value), _) = removed[0];
+    let value = if kind == EntryKind::NoOp { String::new() } else { format!(": {value}") };
     Some(match removed.len() {
         1 => format!("{server} deletes an uncommitted entry{value} (index {index}, term {term})"),
         all => format!(
@@ -427,9 +422,10 @@ impl Shown<'_> {
         };
         self.advance((term, sample.commit?), since, at, writes);
         let commit = sample.commit?.max(self.log.commit);
-        let entry = |((index, term), value, _): &Entry<'_>| LogEntry {
+        let entry = |((index, term), (kind, value), _): &Entry<'_>| LogEntry {
             index: *index,
             term: *term,
+            kind: *kind,
             value: (*value).to_string(),
             durable: true,
         };
@@ -437,7 +433,7 @@ impl Shown<'_> {
         let peers = sample.peers.iter().flatten().filter(|_| role == Role::Leader);
         let progress = peers.filter_map(|peer| {
             let matched = sample.last?.saturating_sub(peer.lag?);
-            Some((peer.server.clone(), format!("{matched}/{}", matched + 1)))
+            Some((peer.server.clone(), Progress::new(matched, matched + 1)))
         });
         Some(ServerState {
             role: match role {
@@ -455,6 +451,7 @@ impl Shown<'_> {
             applied: sample.applied.unwrap_or(commit),
             snapshot: Some(self.log.snapshot.0).filter(|index| *index > 0),
             members: sample.voters.as_ref().map(|voters| format!("{{{}}}", voters.join(" "))),
+            voters: sample.voters.clone().unwrap_or_default(),
             ..ServerState::default()
         })
     }

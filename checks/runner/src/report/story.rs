@@ -350,6 +350,7 @@ fn link_faults(events: &mut [(Option<&Fault>, Event)]) {
     for (fault, event) in events {
         if event.kind == Kind::Timeout && event.server == fired {
             event.because = vec!["the scenario fires it now".to_string()];
+            event.sections.clear();
         }
         fired = event.server.clone().filter(|_| matches!(fault, Some(Fault::Timeout(_))));
         if let Some(Fault::Drop { from, to, place }) = fault {

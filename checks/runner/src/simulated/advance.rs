@@ -10,7 +10,7 @@ use raftlab_node::metrics;
 use raftlab_node::operation::Outcome;
 use raftlab_node::peers::server_name;
 use raftlab_observe::EventLine;
-use raftlab_sim::{ClientId, ClientResponse, FinishedRequest, World};
+use raftlab_sim::{ClientId, ClientResponse, FinishedRequest, Simulation};
 
 use super::Limits;
 use super::clients::Crew;
@@ -20,10 +20,10 @@ use crate::backend::Request;
 use crate::record::{Fact, Samples, ServerFailure};
 use crate::recording::{Recording, SAMPLES_EVERY_US};
 
-/// A world and its clients.
+/// A simulation and its clients.
 #[derive(Debug)]
 pub struct Inner {
-    pub world: World,
+    pub simulation: Simulation,
     /// Clients of the current load.
     pub crew: Option<Crew>,
     /// Requests that a scenario sent one by one, with their numbers.
@@ -32,7 +32,7 @@ pub struct Inner {
     pub operator: ClientId,
     /// Time of the next samples.
     pub sample_at: u64,
-    /// Number of times that the world was stopped to look at it. That takes time even if it has no events.
+    /// Number of times that the simulation was stopped to look at it. That takes time even if it has no events.
     pub stops: u64,
     /// Limits. Each stop counts as a step.
     pub limits: Limits,
@@ -46,7 +46,7 @@ impl Inner {
     /// Returns whether the simulation has reached its limit.
     pub fn is_exhausted(&self) -> bool {
         let (Limits { steps_max, cancel }, size) = (&self.limits, self.recorder.size());
-        size.max(self.stops + self.world.work()) >= *steps_max
+        size.max(self.stops + self.simulation.work()) >= *steps_max
             || size > self.settings.inputs_max
             || cancel.load(Ordering::Relaxed)
     }
@@ -54,7 +54,7 @@ impl Inner {
     /// Ends the current load at once, if there is one.
     pub fn end_load(&mut self, run: &Recording) {
         if let Some(crew) = self.crew.take() {
-            crew.end(self.world.now().0, run);
+            crew.end(self.simulation.now().0, run);
         }
     }
 
@@ -72,8 +72,8 @@ impl Inner {
                     .map(|_| ClientResponse::Unknown("the simulation has reached its limit".into()));
             }
             let crew = self.crew.as_ref().map_or(u64::MAX, Crew::next_at);
-            let stop = until.min(self.sample_at).min(crew).max(self.world.now().0);
-            if let Some(finished) = self.world.run(Time(stop)) {
+            let stop = until.min(self.sample_at).min(crew).max(self.simulation.now().0);
+            if let Some(finished) = self.simulation.run(Time(stop)) {
                 self.record_events(run);
                 if Some(finished.client) == awaited {
                     return Some(finished.response);
@@ -81,18 +81,18 @@ impl Inner {
                 if let Some((number, request)) = self.requests.remove(&finished.client) {
                     end_request(run, number, &request, &finished);
                 } else if let Some(crew) = &mut self.crew {
-                    crew.receive(&mut self.world, run, &finished);
+                    crew.receive(&mut self.simulation, run, &finished);
                 }
                 continue;
             }
             self.record_events(run);
-            let now = self.world.now().0;
+            let now = self.simulation.now().0;
             if now >= self.sample_at {
                 self.sample_at = now + SAMPLES_EVERY_US;
                 self.sample(run);
             }
             if let Some(crew) = &mut self.crew {
-                crew.tick(&mut self.world, run);
+                crew.tick(&mut self.simulation, run);
             }
             if let Some(crew) = self.crew.take_if(|crew| crew.is_over()) {
                 crew.end(now, run);
@@ -105,13 +105,13 @@ impl Inner {
 
     fn sample(&mut self, run: &Recording) {
         let samples = run.setup.samples;
-        let now = self.world.now();
+        let now = self.simulation.now();
         let is_new_second = now.0 % 1_000_000 < SAMPLES_EVERY_US;
         if samples == Samples::None || (samples == Samples::Status && !is_new_second) {
             return;
         }
         for server in run.servers() {
-            let numbers = self.world.server(server).and_then(|server| server.metrics(now));
+            let numbers = self.simulation.server(server).and_then(|server| server.metrics(now));
             let answer = numbers.and_then(|numbers| {
                 let status = numbers.document();
                 let page = if samples == Samples::All { metrics::page(numbers).ok()? } else { String::new() };
@@ -123,9 +123,9 @@ impl Inner {
 
     /// Records the current metrics of a server.
     pub fn read_metrics(&self, run: &Recording, name: NodeId) {
-        if let Some(server) = self.world.server(name) {
+        if let Some(server) = self.simulation.server(name) {
             run.fault_counts().update(name, 1, &server.fired.counts());
-            let numbers = server.metrics(self.world.now());
+            let numbers = server.metrics(self.simulation.now());
             if let Some(page) = numbers.and_then(|numbers| metrics::page(numbers).ok()) {
                 run.pages().insert(name.to_string(), page);
             }
@@ -133,9 +133,9 @@ impl Inner {
     }
 
     fn record_events(&mut self, run: &Recording) {
-        for event in self.world.take_events() {
+        for event in self.simulation.take_events() {
             if let (EventKind::Ended { .. }, Ok(server)) = (&event.kind, server_name(&event.server)) {
-                let incarnation = self.world.server(server).map(|server| server.incarnations);
+                let incarnation = self.simulation.server(server).map(|server| server.incarnations);
                 let text = format!("{server} ended by itself: {event}");
                 run.add_failure(run.now(), server, ServerFailure::Ended, text, incarnation);
             }

@@ -1,8 +1,8 @@
-//! The clients of a load in a simulated world.
+//! The clients of a load in a simulation.
 
 use raftlab_core::NodeId;
 use raftlab_scenario::Load;
-use raftlab_sim::{FinishedRequest, World};
+use raftlab_sim::{FinishedRequest, Simulation};
 use raftlab_units::micros;
 
 use super::workers::Workers;
@@ -28,16 +28,16 @@ pub struct Crew {
 
 impl Crew {
     /// Starts the clients. If `only` is not empty, each uses one of these servers and no other.
-    pub fn begin(world: &mut World, run: &Recording, load: &Load, only: &[NodeId]) -> Crew {
-        let now = world.now().0;
+    pub fn begin(simulation: &mut Simulation, run: &Recording, load: &Load, only: &[NodeId]) -> Crew {
+        let now = simulation.now().0;
         let mut workers = Workers::default();
-        workers.add(world, &run.plan(load), only);
+        workers.add(simulation, &run.plan(load), only);
         Crew {
             workers,
             tally: Tally::default(),
             second_at: now + SECOND_US,
-            ends_at: load.lasts.map(|lasts| now + micros(lasts)),
-            is_timed: load.lasts.is_some(),
+            ends_at: load.duration.map(|duration| now + micros(duration)),
+            is_timed: load.duration.is_some(),
             is_ending: false,
         }
     }
@@ -49,8 +49,8 @@ impl Crew {
     }
 
     /// Sends the requests that are due, and records the second if it has ended.
-    pub fn tick(&mut self, world: &mut World, run: &Recording) {
-        let now = world.now().0;
+    pub fn tick(&mut self, simulation: &mut Simulation, run: &Recording) {
+        let now = simulation.now().0;
         if now >= self.second_at {
             self.second_at = now + SECOND_US;
             run.add_second(std::mem::take(&mut self.tally).second(now));
@@ -59,7 +59,7 @@ impl Crew {
             (self.is_ending, self.ends_at) = (true, None);
         }
         if !self.is_ending {
-            self.workers.tick(world);
+            self.workers.tick(simulation);
         }
     }
 
@@ -69,12 +69,12 @@ impl Crew {
     }
 
     /// Records a response, if it is for one of these clients. Then sends the requests that are due.
-    pub fn receive(&mut self, world: &mut World, run: &Recording, finished: &FinishedRequest) {
+    pub fn receive(&mut self, simulation: &mut Simulation, run: &Recording, finished: &FinishedRequest) {
         if let Some(operation) = self.workers.receive(finished) {
             self.tally.count(&operation);
             run.add_operation(operation);
         }
-        self.tick(world, run);
+        self.tick(simulation, run);
     }
 
     /// Stops the clients. Requests still in progress are recorded: reads as failed, all others with an unknown outcome.

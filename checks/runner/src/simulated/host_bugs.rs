@@ -7,7 +7,7 @@ use raftlab_core::{Body, Message, NodeId, Raft, Role, Round, Span, Write};
 use raftlab_model::{HostBug, Weakening};
 use raftlab_node::kv::Command;
 use raftlab_node::node::Request;
-use raftlab_sim::{HostBugs, World};
+use raftlab_sim::{HostBugs, Simulation};
 use raftlab_units::Failure;
 
 /// The program around a simulated Raft core, with this bug injected.
@@ -46,12 +46,12 @@ pub fn simulated(&Counterexample { name, weakening, .. }: &Counterexample) -> Re
     })
 }
 
-/// Disables a rule in all servers of a world.
-pub fn weaken(world: World, weakening: Option<Weakening>) -> World {
+/// Disables a rule in all servers of a simulation.
+pub fn weaken(simulation: Simulation, weakening: Option<Weakening>) -> Simulation {
     match weakening {
-        Some(Weakening::Rule(rule)) => world.with_shape(Box::new(move |config| config.without(rule))),
-        Some(Weakening::HostBug(bug)) => world.with_host_bugs(Arc::new(BuggyHost(bug))),
-        None => world,
+        Some(Weakening::Rule(rule)) => simulation.with_shape(Box::new(move |config| config.without(rule))),
+        Some(Weakening::HostBug(bug)) => simulation.with_host_bugs(Arc::new(BuggyHost(bug))),
+        None => simulation,
     }
 }
 

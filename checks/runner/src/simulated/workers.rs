@@ -1,10 +1,10 @@
-//! Connects the workers of the load generator to a simulated world.
+//! Connects the workers of the load generator to a simulation.
 
 use raftlab_core::{NodeId, Span};
 use raftlab_judge::history::{Action, Operation, Outcome};
 use raftlab_node::kv::{Bytes, Operation as Done, Response};
 use raftlab_node::load::{Plan, Worker};
-use raftlab_sim::{ClientId, ClientRequest, ClientResponse, FinishedRequest, World};
+use raftlab_sim::{ClientId, ClientRequest, ClientResponse, FinishedRequest, Simulation};
 
 /// Timeout of a request from a client that uses only one server.
 const BOUND_TIMEOUT: Span = Span(200_000);
@@ -13,23 +13,35 @@ const BOUND_TIMEOUT: Span = Span(200_000);
 #[derive(Debug, Default)]
 pub struct Workers(Vec<Connected>);
 
-/// A worker and its client in the world.
+/// A worker and its client in the simulation.
 #[derive(Debug)]
 struct Connected {
     worker: Worker,
     client: ClientId,
     /// True if the client uses only one server. It then has no session, because a server that is leader for a moment
-    /// has no time to open one.
+    /// has no time to open one. And it does not retry, because it would miss that moment in its backoff.
     has_one_server: bool,
 }
 
 impl Workers {
-    /// Starts the clients of a plan. If `only` is not empty, each client uses one of these servers and no other.
-    pub fn add(&mut self, world: &mut World, plan: &Plan, only: &[NodeId]) {
+    /// Starts the clients of a plan. If `only` is not empty, each client uses one of these servers and no other, and
+    /// it either writes or reads: a client that waits for a write at a deposed leader would send it no reads.
+    pub fn add(&mut self, simulation: &mut Simulation, plan: &Plan, only: &[NodeId]) {
         let mut servers = only.iter().copied().cycle();
-        for worker in plan.workers(world.now().0) {
+        let (now, (reads, writes)) = (simulation.now().0, plan.reads);
+        let (writing, reading) =
+            (Plan { reads: (0, 1), ..plan.clone() }, Plan { reads: (1, 0), ..plan.clone() });
+        let count = plan.clients.clone().count() * writes as usize / (reads as usize + writes as usize);
+        let workers: Vec<_> = match only {
+            [] => plan.workers(now).collect(),
+            _ => writing.workers(now).take(count).chain(reading.workers(now).skip(count)).collect(),
+        };
+        for worker in workers {
             let only = servers.next();
-            let client = world.client(only);
+            let client = match only {
+                Some(server) => simulation.client_without_retries(server),
+                None => simulation.client(None),
+            };
             self.0.push(Connected { worker, client, has_one_server: only.is_some() });
         }
     }
@@ -45,22 +57,22 @@ impl Workers {
     }
 
     /// Sends the requests that are due.
-    pub fn tick(&mut self, world: &mut World) {
-        let now = world.now().0;
+    pub fn tick(&mut self, simulation: &mut Simulation) {
+        let now = simulation.now().0;
         for connected in
             self.0.iter_mut().filter(|connected| connected.worker.due_at_us().is_some_and(|due| due <= now))
         {
             let (key, action) = connected.worker.begin(now);
             match request(key, action) {
-                request if !connected.has_one_server => world.request(connected.client, request),
+                request if !connected.has_one_server => simulation.request(connected.client, request),
                 ClientRequest::Execute(operation) => {
-                    world.request_with_timeout(
+                    simulation.request_with_timeout(
                         connected.client,
                         ClientRequest::ExecuteOnce(operation),
                         BOUND_TIMEOUT,
                     );
                 }
-                request => world.request_with_timeout(connected.client, request, BOUND_TIMEOUT),
+                request => simulation.request_with_timeout(connected.client, request, BOUND_TIMEOUT),
             }
         }
     }

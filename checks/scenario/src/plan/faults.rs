@@ -65,7 +65,7 @@ impl Faults {
             0 | 1 => self.crash(),
             2 => {
                 let (server, ms) = (self.target(), self.random.between(50, 3000));
-                self.add(Fault::Pause { server, lasts: Duration::from_millis(ms) });
+                self.add(Fault::Pause { server, duration: Duration::from_millis(ms) });
             }
             3 => {
                 let server = self.target();
@@ -150,8 +150,8 @@ impl Faults {
             }
             // The leader is paused, and resumes after another one was elected.
             2 => {
-                let lasts = Duration::from_millis(self.random.between(300, 3000));
-                self.add(Fault::Pause { server: Target::Server(slow), lasts });
+                let duration = Duration::from_millis(self.random.between(300, 3000));
+                self.add(Fault::Pause { server: Target::Server(slow), duration });
             }
             // The leader receives old messages.
             3 => {

@@ -12,13 +12,13 @@ const FAMOUS = {
 // Stories that are shown first: a short title, and an explanation.
 const FIRST = {
   "election": ["A new leader", "The leader crashes. The others notice that it is silent, and elect another."],
-  "truncated": ["The deleted write", "A leader crashes before its write is on a majority. When it returns, the write is deleted."],
+  "truncated": ["The truncated write", "A leader crashes before its write is on a majority. When it returns, the write is truncated."],
   "survives": ["The write that stays", "The leader crashes here, too. But now a majority has the write, so it cannot get lost."],
   "minority": ["The isolated leader", "The leader is cut off, a minority of one. It accepts writes, but can confirm none."],
   "rejoin-disruptive": ["The disruptive server", "A server returns after a while without messages, and a healthy leader has to step down."],
   "rejoin-quiet": ["Pre-vote", "The same server returns. But it has asked first whether it could win, and the leader stays."],
   "lease": ["The slow clock", "A leader trusts its clock, and does not notice its successor. A client reads an old value."],
-  "bypassed": ["Split brain", "Two servers are added in a file, and not through Raft. Now two leaders accept writes."],
+  "bypassed": ["Raft is bypassed", "Two servers are added in a file, and not through Raft. Now two leaders accept writes."],
 };
 
 // Returns a text without backticks and references to sections of the paper.

@@ -308,8 +308,7 @@ function drawMoment(moment, event) {
 
 // Returns links from the sections of the paper that the reasons of an event cite to the rules in them.
 function explain(event) {
-  const sections = new Set((event?.because || []).join(" ").match(/(§|D )\d[\d.]*/g));
-  const known = [...sections].filter((section) => catalogue.rules.some((rule) => rule.section.includes(section)));
+  const known = (event?.sections || []).filter((section) => catalogue.rules.some((rule) => rule.section.includes(section)));
   // The Explorer listens on the server's own machine only.
   const isNear = ["localhost", "127.0.0.1", "[::1]"].includes(location.hostname);
   const others = (run || world?.path) && isNear && tool("What else can happen next?", openExplorer);

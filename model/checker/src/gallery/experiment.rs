@@ -5,8 +5,9 @@ use raftlab_model::{RaftModel, Setup};
 use raftlab_viewer::Verdict;
 
 use super::Counterexample;
-use crate::search::{SearchResult, counted};
-use crate::story::Story;
+use super::searched::Searched;
+use crate::execution::Execution;
+use crate::search::SearchResult;
 use crate::trace::{Trace, record};
 
 /// Results of the two searches for one rule.
@@ -38,7 +39,7 @@ impl Experiment<'_> {
     pub fn trace(&self) -> Option<Trace> {
         let violation = self.without_rule.violation.as_ref()?;
         let Counterexample { name, section, statement, property, header, .. } = self.entry;
-        let first = first_violated(self.entry, &violation.story)
+        let first = first_violated(self.entry, &violation.execution)
             .map_or(String::new(), |(name, step)| format!("  (violated first: {name}, step {step})"));
         let updated = |(key, value): &(String, String)| match key.as_str() {
             "rule" => Some((key.clone(), format!("{name}  {section}: {statement}"))),
@@ -47,37 +48,23 @@ impl Experiment<'_> {
             _ => Some((key.clone(), value.clone())),
         };
         let mut facts: Vec<_> = header.facts.iter().filter_map(updated).collect();
-        let (steps, shortest) =
-            (record(&violation.story), if violation.shortest { ", shortest" } else { "" });
-        facts.push((
-            "found".into(),
-            format!("{} steps{shortest} · {}", steps.len(), figures(&self.without_rule)),
-        ));
-        let ending = if self.with_rule.is_complete() { EXHAUSTED } else { self.with_rule.ending() };
-        facts.push(("rule on".into(), format!("{ending} · {}", figures(self.with_rule))));
+        facts.push(("found".into(), Searched::of(&self.without_rule).to_string()));
+        facts.push(("rule on".into(), Searched::of(self.with_rule).to_string()));
+        let steps = record(&violation.execution);
         Some(Trace { title: header.title.clone(), facts, steps, why: violation.why.clone() })
     }
 }
 
-/// First part of the fact `rule on` if the property holds with the rule.
-pub(super) const EXHAUSTED: &str = "exhausted, no violation";
-
-/// Formats size and time of a search as `391 states (2,311 without symmetry) · 0.04 s`.
-fn figures(SearchResult { report, .. }: &SearchResult) -> String {
-    format!(
-        "{} · {:.2} s",
-        counted(report.progress.states, report.full_states),
-        report.progress.elapsed.as_secs_f64()
-    )
-}
-
-/// Returns the first safety property that `story` violates, and the number of that step. Returns `None` if there is
+/// Returns the first safety property that `execution` violates, and the number of that step. Returns `None` if there is
 /// none, or if it is the expected one, `counterexample.property`.
-pub fn first_violated(counterexample: &Counterexample, story: &Story) -> Option<(&'static str, usize)> {
+pub fn first_violated(
+    counterexample: &Counterexample,
+    execution: &Execution,
+) -> Option<(&'static str, usize)> {
     // `focus` limits a model to one property. Replay the same steps without it, to test all properties.
     let model = RaftModel::new(Setup { focus: None, ..counterexample.setup() });
-    let mut watched = Story::at(&model, model.initial());
-    for (at, step) in story.steps.iter().enumerate() {
+    let mut watched = Execution::at(&model, model.initial());
+    for (at, step) in execution.steps.iter().enumerate() {
         watched.push(&model, step.action.clone())?;
         // Skip liveness properties: only counterexamples about liveness test them.
         let mut judged = model.setup().judged().filter(|property| !property.is_liveness());

@@ -2,7 +2,9 @@
 
 use std::fmt::Write as _;
 
-use super::{Counterexample, UNREACHABLE};
+use raftlab_units::format::grouped;
+
+use super::{Counterexample, End, Searched, UNREACHABLE};
 use crate::trace::{Trace, columns};
 
 const HEAD: &str = "\
@@ -45,15 +47,28 @@ pub fn index(updated: &[Trace]) -> String {
     text
 }
 
+/// Formats the number of states as `391 (2,311)`.
+fn size(Searched { states, full_states, .. }: Searched) -> String {
+    if states == full_states {
+        grouped(states)
+    } else {
+        format!("{} ({})", grouped(states), grouped(full_states))
+    }
+}
+
 fn row(entry: &Counterexample, header: &Trace) -> String {
     let fact = |key| header.fact(key).unwrap_or_default();
-    let part = |key, at| fact(key).split(" · ").nth(at).unwrap_or_default();
     let Counterexample { name, property: violates, bug, .. } = entry;
     let seen = header.facts.iter().filter(|(key, _)| *key == "seen in").map(|(_, value)| columns(value));
     let seen: Vec<_> = seen.map(|(name, address)| format!("[{name}]({address})")).collect();
-    let steps = part("found", 0).replace(" steps", "").replace(", shortest", "");
-    let count = |key| part(key, 1).replace(" states", "").replace(" without symmetry", "");
-    let (states, whole, time) = (count("found"), count("rule on"), part("found", 2));
+    let [found, with_rule] = ["found", "rule on"].map(|key| Searched::parse(header, key));
+    let (steps, time) = match found {
+        Some(Searched { end: End::Violated { steps, .. }, seconds, .. }) => {
+            (steps.to_string(), format!("{seconds:.2} s"))
+        }
+        _ => Default::default(),
+    };
+    let [states, whole] = [found, with_rule].map(|searched| searched.map(size).unwrap_or_default());
     let (way, seen, published) = (header.name("way"), seen.join(", "), fact("published"));
     format!(
         "| [{name}]({name}.trace) | {violates} | {steps} | {states} | {time} | {whole} | {way} | {bug} | {seen} | {published} |\n"

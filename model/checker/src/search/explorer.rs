@@ -11,7 +11,7 @@ use stateright::actor::Envelope;
 use tracing::warn;
 
 use super::{INTERRUPTED, Plan, SearchResult, Violation, Watch, failed};
-use crate::story::Story;
+use crate::execution::Execution;
 
 /// Time between two checkpoints. A checkpoint of a large search takes a while to write.
 const CHECKPOINT_EVERY: Duration = Duration::from_secs(5 * 60);
@@ -56,8 +56,8 @@ fn violated(model: &RaftModel, found: &Discovery<RaftModel>) -> Option<&'static 
         return None;
     }
     Property::named(found.property).or_else(|| {
-        let story = Story::of(model, found.path.clone())?;
-        model.setup().judged().find(|property| story.violation(property).is_some())
+        let execution = Execution::of(model, found.path.clone())?;
+        model.setup().judged().find(|property| execution.violation(property).is_some())
     })
 }
 

@@ -3,9 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use raftlab_checker::execution::Execution;
 use raftlab_checker::gallery;
-use raftlab_checker::story::Story;
-use raftlab_checker::stream::states;
 use raftlab_checker::trace::Trace;
 use raftlab_viewer::stream::{Event, Kind, Mark, Stream};
 use raftlab_viewer::{BYTES_MAX, Verdict, draw, page, page_within};
@@ -22,21 +21,21 @@ fn data(page: &str) -> Stream {
 }
 
 /// Checks that the states before each event, changed by `after`, are those of the execution.
-fn assert_follows(stream: &Stream, story: &Story, first: usize) {
+fn assert_follows(stream: &Stream, execution: &Execution, first: usize) {
     let mut servers = stream.initial.clone();
-    assert_eq!(servers, states(story.before(first)));
-    assert_eq!(stream.events.len(), story.steps.len() - first, "there is an event for every step");
-    for (event, step) in stream.events.iter().zip(&story.steps[first..]) {
+    assert_eq!(servers, execution.states(execution.before(first)));
+    assert_eq!(stream.events.len(), execution.steps.len() - first, "there is an event for every step");
+    for (event, step) in stream.events.iter().zip(&execution.steps[first..]) {
         servers.extend(event.after.clone());
-        assert_eq!(servers, states(&step.after), "step {}", event.at);
+        assert_eq!(servers, execution.states(&step.after), "step {}", event.at);
     }
 }
 
 #[test]
 fn events_follow_the_execution_and_have_reasons() {
-    for story in [short(), long(), buffered(), walk(WIDE, 300, 3)] {
-        let stream = nasty(&story);
-        assert_follows(&stream, &story, 0);
+    for execution in [short(), long(), buffered(), walk(WIDE, 300, 3)] {
+        let stream = nasty(&execution);
+        assert_follows(&stream, &execution, 0);
         for event in &stream.events {
             assert!(
                 !event.because.is_empty() && event.because.iter().all(|why| !why.is_empty()),
@@ -48,11 +47,11 @@ fn events_follow_the_execution_and_have_reasons() {
 
 #[test]
 fn messages_arrive_from_the_events_that_sent_them() {
-    for story in [short(), long(), walk(WIDE, 300, 11)] {
-        let stream = nasty(&story);
-        for (at, from, to, message) in deliveries(&story) {
+    for execution in [short(), long(), walk(WIDE, 300, 11)] {
+        let stream = nasty(&execution);
+        for (at, from, to, message) in deliveries(&execution) {
             let id = stream.events[at].delivered.expect("it is a delivery");
-            let sender = &stream.events[sending(&story, at, from, to, &message)];
+            let sender = &stream.events[sending(&execution, at, from, to, &message)];
             let sent = sender.sent.iter().find(|sent| sent.id == id).expect("the message was sent there");
             assert_eq!((&sent.from, &sent.to), (&from.to_string(), &to.to_string()));
             assert_eq!(sent.text, message.body.to_string());
@@ -62,11 +61,11 @@ fn messages_arrive_from_the_events_that_sent_them() {
 
 #[test]
 fn lost_messages_are_dropped() {
-    let story = execute(
+    let execution = execute(
         "3 servers · terms <= 1 · ordered network",
         &["timeout n1", "lose n1@1 → n2 RequestVote last=0@0"],
     );
-    let stream = plain(&story);
+    let stream = plain(&execution);
     let to = |event: &Event| event.sent.iter().map(|sent| (sent.id, sent.to.clone())).collect::<Vec<_>>();
     let lost = stream.events[1].dropped.expect("the message is lost");
     assert!(to(&stream.events[0]).contains(&(lost, "n2".to_string())));
@@ -140,25 +139,25 @@ fn a_page_is_self_contained() {
 
 #[test]
 fn a_long_page_omits_its_first_steps_and_says_so() {
-    let story = walk(WIDE, 300, 3);
-    let whole = page_within(nasty(&story), BYTES_MAX);
+    let execution = walk(WIDE, 300, 3);
+    let whole = page_within(nasty(&execution), BYTES_MAX);
     assert!(whole.len() < BYTES_MAX && data(&whole).notes.is_empty(), "{}", whole.len());
-    let short = page_within(nasty(&story), 150_000);
+    let short = page_within(nasty(&execution), 150_000);
     assert!(short.len() < 150_000, "{}", short.len());
     let stream = data(&short);
     let first = usize::try_from(stream.events[0].at).expect("it is a small number") - 1;
-    assert_follows(&stream, &story, first);
+    assert_follows(&stream, &execution, first);
     assert_eq!(stream.notes, [format!("Steps 1 to {first} are not shown, to keep this page small.")]);
     assert!(stream.events.len() > 30, "the page has room for more than {} events", stream.events.len());
 }
 
 #[test]
 fn a_page_of_thousands_of_steps_stays_small() {
-    let story = walk(WIDE, 1600, 9);
-    assert_eq!(story.steps.len(), 1600);
-    let whole = page_within(nasty(&story), BYTES_MAX);
+    let execution = walk(WIDE, 1600, 9);
+    assert_eq!(execution.steps.len(), 1600);
+    let whole = page_within(nasty(&execution), BYTES_MAX);
     assert!(whole.len() < BYTES_MAX, "{}", whole.len());
-    let short = page_within(nasty(&story), 500_000);
+    let short = page_within(nasty(&execution), 500_000);
     assert!(short.len() < 500_000 && short.contains("are not shown"), "{}", short.len());
 }
 
@@ -218,8 +217,8 @@ fn a_browser_plays_the_page_without_errors() {
         eprintln!("skipped: there is no Chromium on PATH");
         return;
     };
-    let story = long();
-    let page = page(&nasty(&story));
+    let execution = long();
+    let page = page(&nasty(&execution));
     let page = page.replacen("<head>", &format!("<head>{WATCH}"), 1).replacen(
         "</body>",
         &format!("{PROBE}</body>"),
@@ -233,7 +232,7 @@ fn a_browser_plays_the_page_without_errors() {
         Some(rest.split('"').next()?.to_string())
     };
     assert_eq!(attribute("error"), None);
-    let steps = story.steps.len().to_string();
+    let steps = execution.steps.len().to_string();
     assert_eq!(attribute("steps").as_ref(), Some(&steps), "{}", &dom[..dom.len().min(2000)]);
     assert_eq!(attribute("changes").as_ref(), Some(&steps), "every step changes the stage");
     assert!(

@@ -28,11 +28,11 @@ fn number(node: &Node, name: &str) -> i32 {
 
 #[test]
 fn every_delivered_message_has_an_arrow() {
-    for story in [short(), long(), walk(WIDE, 300, 3)] {
-        let drawn = svg(&nasty(&story));
+    for execution in [short(), long(), walk(WIDE, 300, 3)] {
+        let drawn = svg(&nasty(&execution));
         let mut expected = Vec::new();
-        for (at, from, to, message) in deliveries(&story) {
-            let sent = sending(&story, at, from, to, &message) + 1;
+        for (at, from, to, message) in deliveries(&execution) {
+            let sent = sending(&execution, at, from, to, &message) + 1;
             let term = message.term;
             let message = format!("{from}@{term} → {to} {}", message.body);
             expected.push(format!("{message}, sent at step {sent}, delivered at step {}", at + 1));
@@ -41,7 +41,7 @@ fn every_delivered_message_has_an_arrow() {
         arrows.sort();
         expected.sort();
         assert_eq!(arrows, expected);
-        let sent: usize = story.steps.iter().map(|step| step.done.sent.len()).sum();
+        let sent: usize = execution.steps.iter().map(|step| step.done.sent.len()).sum();
         let lost = titles(&drawn, "lost");
         assert!(lost.len() <= sent && lost.iter().all(|title| title.ends_with("never delivered here")));
     }
@@ -66,8 +66,8 @@ fn arrows_end_at_the_events_of_their_steps() {
 
 #[test]
 fn everything_is_inside_the_picture() {
-    for story in [short(), long(), walk(WIDE, 300, 5)] {
-        let drawn = svg(&nasty(&story));
+    for execution in [short(), long(), walk(WIDE, 300, 5)] {
+        let drawn = svg(&nasty(&execution));
         let document = Document::parse(&drawn).expect("a picture is well-formed XML");
         let (width, height) =
             (number(&document.root_element(), "width"), number(&document.root_element(), "height"));

@@ -1,7 +1,7 @@
 //! Executions to draw: a short one, one that uses every kind of mark, and random walks of any length.
 
+use raftlab_checker::execution::Execution;
 use raftlab_checker::gallery;
-use raftlab_checker::story::Story;
 use raftlab_model::{Action, Bounds, RaftModel, Setup, label};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
@@ -11,11 +11,11 @@ fn model(bounds: &str) -> RaftModel {
 }
 
 /// Takes the steps with these labels. `…` at the end of a label matches any text.
-pub fn execute(bounds: &str, labels: &[&str]) -> Story {
+pub fn execute(bounds: &str, labels: &[&str]) -> Execution {
     let model = model(bounds);
-    let mut story = Story::at(&model, model.initial());
+    let mut execution = Execution::at(&model, model.initial());
     for wanted in labels {
-        let possible = model.successors(story.last());
+        let possible = model.successors(execution.last());
         let matches = |text: &str| match wanted.strip_suffix('…') {
             Some(start) => text.starts_with(start),
             None => text == *wanted,
@@ -23,13 +23,13 @@ pub fn execute(bounds: &str, labels: &[&str]) -> Story {
         let labels: Vec<_> = possible.iter().map(|(action, _)| label(action)).collect();
         let at = labels.iter().position(|text| matches(text));
         let at = at.unwrap_or_else(|| panic!("`{wanted}` cannot happen, but\n{}", labels.join("\n")));
-        story.push(&model, possible[at].0.clone());
+        execution.push(&model, possible[at].0.clone());
     }
-    story
+    execution
 }
 
 /// Returns an execution with eight steps: an election, and a committed entry.
-pub fn short() -> Story {
+pub fn short() -> Execution {
     execute(
         "3 servers · terms <= 2 · proposals <= 1 · crashes <= 1",
         &[
@@ -46,7 +46,7 @@ pub fn short() -> Story {
 }
 
 /// Returns an execution with three terms: a leader falls behind, crashes, truncates its entries and catches up.
-pub fn long() -> Story {
+pub fn long() -> Execution {
     execute(
         "3 servers · terms <= 3 · proposals <= 3 · heartbeats <= 2 · crashes <= 2 · entries per message <= 2",
         &[
@@ -78,7 +78,7 @@ pub fn long() -> Story {
 }
 
 /// Returns an execution with a slow disk: writes that are not synced yet, and a crash that loses them.
-pub fn buffered() -> Story {
+pub fn buffered() -> Execution {
     execute(
         "3 servers · terms <= 1 · proposals <= 2 · crashes <= 1 · entries per message <= 3 · buffered disk",
         &[
@@ -101,39 +101,39 @@ pub fn buffered() -> Story {
 }
 
 /// Takes random walks without this rule until its property is violated. Returns the walk and the violation.
-pub fn broken(name: &str, seed: u64) -> (Story, String) {
+pub fn broken(name: &str, seed: u64) -> (Execution, String) {
     let counterexample = gallery::named(name).expect("the gallery has it");
     let model = RaftModel::new(counterexample.setup());
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     for _ in 0..100_000 {
-        let mut story = Story::at(&model, model.initial());
-        while let Some(action) = draw(&model, &story, &mut rng) {
-            story.push(&model, action);
-            if let Err(why) = counterexample.property().holds(&story.last().servers()) {
-                return (story, why.clone());
+        let mut execution = Execution::at(&model, model.initial());
+        while let Some(action) = draw(&model, &execution, &mut rng) {
+            execution.push(&model, action);
+            if let Err(why) = counterexample.property().holds(&execution.last().servers()) {
+                return (execution, why.clone());
             }
         }
     }
     panic!("no random walk without `{name}` violates its property");
 }
 
-fn draw(model: &RaftModel, story: &Story, rng: &mut ChaCha8Rng) -> Option<Action> {
-    let possible = model.successors(story.last());
+fn draw(model: &RaftModel, execution: &Execution, rng: &mut ChaCha8Rng) -> Option<Action> {
+    let possible = model.successors(execution.last());
     let at =
         usize::try_from(rng.next_u64() % possible.len().max(1) as u64).expect("it is less than a length");
     possible.get(at).map(|(action, _)| action.clone())
 }
 
 /// Returns a random walk with up to `length` steps.
-pub fn walk(bounds: &str, length: usize, seed: u64) -> Story {
+pub fn walk(bounds: &str, length: usize, seed: u64) -> Execution {
     let model = model(bounds);
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
-    let mut story = Story::at(&model, model.initial());
-    while story.steps.len() < length {
-        let Some(action) = draw(&model, &story, &mut rng) else { break };
-        story.push(&model, action);
+    let mut execution = Execution::at(&model, model.initial());
+    while execution.steps.len() < length {
+        let Some(action) = draw(&model, &execution, &mut rng) else { break };
+        execution.push(&model, action);
     }
-    story
+    execution
 }
 
 /// Bounds for a walk with thousands of steps.

@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub use raftlab_viewer::stream::Role;
-use raftlab_viewer::stream::{LogEntry, ServerState};
+use raftlab_viewer::stream::{EntryKind, LogEntry, ServerState};
+pub use raftlab_viewer::stream::{Progress, Role};
 
 use super::Node;
+pub use super::raft_properties::{log_matching, state_machine_safety};
 
 /// A node that runs Raft.
 ///
@@ -60,15 +61,6 @@ pub struct Entry {
     pub value: String,
 }
 
-/// Progress of a follower, as far as its leader knows.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Progress {
-    /// matchIndex.
-    pub matched: u64,
-    /// nextIndex.
-    pub next: u64,
-}
-
 /// History of a node since its first start. The node itself may have forgotten parts of it in a crash.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Record {
@@ -79,16 +71,20 @@ pub(super) struct Record {
     /// Term of the node when it last advanced commitIndex.
     pub committed_in: u64,
     /// Entries that the node has truncated or lost.
-    pub discarded: BTreeSet<Placed<Entry>>,
+    pub discarded: BTreeSet<Placed<String>>,
 }
 
 /// An entry, and its place in a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) struct Placed<E> {
+pub struct Placed<V> {
+    /// Index of the entry.
     pub index: u64,
-    /// Term of the previous entry. `None` for the first one in the log.
+    /// Term of the previous entry. `None` if that is not in the log.
     pub previous_term: Option<u64>,
-    pub entry: E,
+    /// Term of the entry.
+    pub term: u64,
+    /// Content of the entry, or anything that tells contents apart, such as a hash.
+    pub value: V,
 }
 
 impl RaftState {
@@ -97,11 +93,12 @@ impl RaftState {
         self.log.get(usize::try_from(place).ok()?)
     }
 
-    fn placed(&self) -> impl Iterator<Item = Placed<&Entry>> {
+    fn placed(&self) -> impl Iterator<Item = Placed<&str>> {
         (self.snapshot + 1..).zip(&self.log).map(|(index, entry)| Placed {
             index,
             previous_term: self.entry(index - 1).map(|previous| previous.term),
-            entry,
+            term: entry.term,
+            value: entry.value.as_str(),
         })
     }
 
@@ -115,19 +112,12 @@ impl RaftState {
             term: self.term,
             vote: self.vote.as_ref().map(name),
             leader: self.leader.as_ref().map(name),
-            progress: progress.map(|(id, of)| (name(id), format!("{}/{}", of.matched, of.next))).collect(),
+            progress: progress.map(|(id, of)| (name(id), *of)).collect(),
             log: entries.map(|(index, entry)| entry.show(index)).collect(),
             commit: self.commit,
             snapshot: (self.snapshot > 0).then_some(self.snapshot),
             ..ServerState::default()
         }
-    }
-}
-
-impl Progress {
-    /// Creates the progress of a follower from its matchIndex and nextIndex.
-    pub fn new(matched: u64, next: u64) -> Progress {
-        Progress { matched, next }
     }
 }
 
@@ -138,22 +128,29 @@ impl Entry {
     }
 
     fn show(&self, index: u64) -> LogEntry {
-        let value = if self.value.is_empty() { "no-op" } else { &self.value };
-        LogEntry { index, term: self.term, value: value.to_string(), durable: true }
+        let (kind, value) = match self.value.as_str() {
+            "" => (EntryKind::NoOp, "no-op"),
+            value => (EntryKind::Command, value),
+        };
+        LogEntry { index, term: self.term, kind, value: value.to_string(), durable: true }
     }
 }
 
-impl Placed<Entry> {
-    fn borrowed(&self) -> Placed<&Entry> {
-        Placed { index: self.index, previous_term: self.previous_term, entry: &self.entry }
+impl Placed<String> {
+    fn borrowed(&self) -> Placed<&str> {
+        self.with(&self.value)
     }
 }
 
-impl Placed<&Entry> {
-    /// Returns whether both have the same index and contents, and no different predecessors.
-    pub fn is_same(self, other: Placed<&Entry>) -> bool {
-        let previous_terms = self.previous_term.zip(other.previous_term);
-        (self.index, self.entry) == (other.index, other.entry) && previous_terms.is_none_or(|(a, b)| a == b)
+impl<V: PartialEq> Placed<V> {
+    fn with<W>(&self, value: W) -> Placed<W> {
+        Placed { index: self.index, previous_term: self.previous_term, term: self.term, value }
+    }
+
+    /// Returns whether both have the same index, term and content, and no different predecessors.
+    pub(super) fn is_same(&self, other: &Placed<V>) -> bool {
+        (self.index, self.term, &self.value) == (other.index, other.term, &other.value)
+            && self.previous_term.zip(other.previous_term).is_none_or(|(a, b)| a == b)
     }
 }
 
@@ -177,18 +174,13 @@ impl Record {
             *entry = now.entry(index).cloned();
         }
         let not_compacted = before.placed().filter(|placed| placed.index > now.snapshot);
-        let owned = |Placed { index, previous_term, entry }| Placed {
-            index,
-            previous_term,
-            entry: Entry::clone(entry),
-        };
-        record.discarded.extend(not_compacted.map(owned));
-        record.discarded.retain(|old| !now.placed().any(|held| held.is_same(old.borrowed())));
+        record.discarded.extend(not_compacted.map(|placed| placed.with(placed.value.to_string())));
+        record.discarded.retain(|old| !now.placed().any(|held| held.is_same(&old.borrowed())));
         record
     }
 
     /// Returns the entries that a node with this record has in the state `now`, and those that it has discarded.
-    pub fn ever_held<'a>(&'a self, now: &'a RaftState) -> impl Iterator<Item = Placed<&'a Entry>> {
+    pub fn ever_held<'a>(&'a self, now: &'a RaftState) -> impl Iterator<Item = Placed<&'a str>> {
         now.placed().chain(self.discarded.iter().map(Placed::borrowed))
     }
 

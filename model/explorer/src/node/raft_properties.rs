@@ -1,9 +1,13 @@
-//! The safety properties of Raft, as conditions on [`RaftState`].
+//! The safety properties for other implementations of Raft, as conditions on [`RaftState`].
+//!
+//! Those about logs need only entries, so they also judge what real servers wrote to their disks.
+
+use std::collections::BTreeMap;
 
 use stateright::Expectation;
 use stateright::actor::Id;
 
-use super::raft::{RaftState, Record, Role};
+use super::raft::{Placed, RaftState, Record, Role};
 use super::{Node, NodeState, Nodes};
 use crate::api::system::{Property, Reads};
 
@@ -24,13 +28,44 @@ fn wins_each_term_once((_, past): Seen) -> bool {
     past.led.iter().enumerate().all(|(at, term)| !past.led[..at].contains(term))
 }
 
-/// Checks the induction step of §5.3: index and term determine an entry, and the term of the previous one.
-fn log_matching((a, a_past): Seen, (b, b_past): Seen) -> bool {
-    a_past.ever_held(a).all(|x| {
-        let mut namesakes =
-            b_past.ever_held(b).filter(|y| (x.index, x.entry.term) == (y.index, y.entry.term));
-        namesakes.all(|y| x.is_same(y))
+/// Checks Log Matching on the entries that servers ever had, each with its server. This is the induction step of §5.3:
+/// index and term determine an entry, and the term of the previous one.
+///
+/// # Errors
+///
+/// Returns two servers that disagree about an entry, and the entry of the second. Both can be the same server.
+pub fn log_matching<S: Copy, V: Copy + PartialEq>(
+    held: impl IntoIterator<Item = (S, Placed<V>)>,
+) -> Result<(), ([S; 2], Placed<V>)> {
+    let mut known = BTreeMap::new();
+    for (server, entry) in held {
+        let (first, other) = known.entry((entry.index, entry.term)).or_insert((server, entry));
+        if !other.is_same(&entry) {
+            return Err(([*first, server], entry));
+        }
+        other.previous_term = other.previous_term.or(entry.previous_term);
+    }
+    Ok(())
+}
+
+/// Checks State Machine Safety (§5.4.3) on the entries that servers ever considered committed, each with its server and
+/// its index.
+///
+/// # Errors
+///
+/// Returns two servers that committed different entries, and the index of these. Both can be the same server.
+pub fn state_machine_safety<S: Copy, E: Copy + PartialEq>(
+    committed: impl IntoIterator<Item = (S, u64, E)>,
+) -> Result<(), ([S; 2], u64)> {
+    let mut known = BTreeMap::new();
+    committed.into_iter().try_for_each(|(server, index, entry)| {
+        let (first, other) = *known.entry(index).or_insert((server, entry));
+        if other == entry { Ok(()) } else { Err(([first, server], index)) }
     })
+}
+
+fn logs_match((a, a_past): Seen, (b, b_past): Seen) -> bool {
+    log_matching(a_past.ever_held(a).chain(b_past.ever_held(b)).map(|entry| ((), entry))).is_ok()
 }
 
 fn leader_completeness((leader, _): Seen, (_, other): Seen) -> bool {
@@ -43,10 +78,10 @@ fn has_committed((leader, record): Seen) -> bool {
     leader.role != Role::Leader || record.committed().all(has)
 }
 
-fn state_machine_safety((_, a): Seen, (state, b): Seen) -> bool {
+fn commits_match((_, a): Seen, (state, b): Seen) -> bool {
     let now = (1..=state.commit).filter_map(|index| Some((index, state.entry(index)?)));
-    let mut committed = b.committed().chain(now);
-    committed.all(|(index, entry)| a.committed().all(|(at, other)| at != index || other == entry))
+    let committed = a.committed().chain(b.committed()).chain(now);
+    state_machine_safety(committed.map(|(index, entry)| ((), index, entry))).is_ok()
 }
 
 fn next_above_match(raft: &RaftState) -> bool {
@@ -67,9 +102,9 @@ pub(super) fn all<N: Node>(count: usize) -> Vec<Property<Nodes<N>>> {
     };
     vec![
         compared(ELECTION_SAFETY, election_safety, wins_each_term_once),
-        compared(LOG_MATCHING, log_matching, |node| log_matching(node, node)),
+        compared(LOG_MATCHING, logs_match, |node| logs_match(node, node)),
         compared(LEADER_COMPLETENESS, leader_completeness, has_committed),
-        compared(STATE_MACHINE_SAFETY, state_machine_safety, |node| state_machine_safety(node, node)),
+        compared(STATE_MACHINE_SAFETY, commits_match, |node| commits_match(node, node)),
         of_one(Expectation::Always, NEXT_ABOVE_MATCH, |(raft, _)| next_above_match(raft)),
         of_one(Expectation::Sometimes, "a leader is elected", |(raft, _)| raft.role == Role::Leader),
         of_one(Expectation::Sometimes, "an entry is committed", |(raft, _)| raft.commit > 0),

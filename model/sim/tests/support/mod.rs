@@ -6,7 +6,7 @@ use raftlab_core::{Features, NodeId, Span, Time};
 use raftlab_node::replica::DiskIo;
 use raftlab_node::role::Role;
 use raftlab_node::timers::Timing;
-use raftlab_sim::{Durations, HostBugs, JoinMode, NoObserver, Spec, World};
+use raftlab_sim::{Durations, HostBugs, JoinMode, NoObserver, Simulation, Spec};
 
 pub const MS: u64 = 1000;
 pub const SECOND: u64 = 1_000_000;
@@ -28,36 +28,36 @@ pub fn servers(count: u64) -> Vec<NodeId> {
 }
 
 /// Returns a cluster in which all servers are running, on hosts with these bugs.
-pub fn start_cluster(seed: u64, count: u64, spec: Spec, bugs: Arc<dyn HostBugs>) -> World {
-    let world = World::new(seed, spec, Durations::default(), Box::new(NoObserver));
-    let mut world = world.with_host_bugs(bugs);
+pub fn start_cluster(seed: u64, count: u64, spec: Spec, bugs: Arc<dyn HostBugs>) -> Simulation {
+    let simulation = Simulation::new(seed, spec, Durations::default(), Box::new(NoObserver));
+    let mut simulation = simulation.with_host_bugs(bugs);
     for id in servers(count) {
-        world.add(id, JoinMode::InitialVoters(servers(count)));
+        simulation.add(id, JoinMode::InitialVoters(servers(count)));
     }
     for id in servers(count) {
-        world.start(id).unwrap();
+        simulation.start(id).unwrap();
     }
-    world
+    simulation
 }
 
 /// Returns the leader that a majority follows, if there is one.
-pub fn leader(world: &World) -> Option<NodeId> {
-    let statuses: Vec<_> = world.servers().filter_map(|server| world.status(server.id)).collect();
+pub fn leader(simulation: &Simulation) -> Option<NodeId> {
+    let statuses: Vec<_> = simulation.servers().filter_map(|server| simulation.status(server.id)).collect();
     let leads = statuses.iter().filter(|status| status.role == Role::Leader);
     let followed = |id: NodeId| statuses.iter().filter(|status| status.leader == Some(id)).count();
-    let majority = world.servers().count() / 2 + 1;
+    let majority = simulation.servers().count() / 2 + 1;
     leads.map(|status| status.server).find(|id| followed(*id) >= majority)
 }
 
 /// Runs until there is a leader, for at most ten seconds.
-pub fn elect_leader(world: &mut World) -> NodeId {
-    let deadline = Time(world.now().0 + 10 * SECOND);
-    while world.now() < deadline {
-        if let Some(leader) = leader(world) {
+pub fn elect_leader(simulation: &mut Simulation) -> NodeId {
+    let deadline = Time(simulation.now().0 + 10 * SECOND);
+    while simulation.now() < deadline {
+        if let Some(leader) = leader(simulation) {
             return leader;
         }
-        let until = Time(world.now().0 + 10 * MS);
-        let _ = world.run(until);
+        let until = Time(simulation.now().0 + 10 * MS);
+        let _ = simulation.run(until);
     }
-    panic!("no leader in ten seconds: {world:?}");
+    panic!("no leader in ten seconds: {simulation:?}");
 }

@@ -98,7 +98,7 @@ export class Lanes {
     if (!this.axis || this.axis.from !== from || this.axis.to !== to) this.drawAll(from, to);
     const x = this.x(moment);
     this.head.setAttribute("transform", `translate(${x} 0)`);
-    this.now.textContent = timeText(this.timeline.time(moment), this.timeline.unit).replace("step ", "");
+    this.now.textContent = timeText(this.timeline.time(moment), this.timeline.unit, "");
     const width = textWidth(this.now.textContent, 11, 700) + 10;
     // At the right edge, the time is on the left of its line.
     const aside = Math.min(0, this.width - x - width / 2);
@@ -157,8 +157,7 @@ export class Lanes {
       // The text ends where that of the next fault begins.
       const next = shown.filter((other) => other.x1 > x1 && own.some((name) => (other.servers || []).includes(name)));
       const end = Math.min(x2, ...next.map((other) => other.x1));
-      // In the lane of the only server, its name says nothing new.
-      const name = label(own.length === 1 ? text.replace(` ${own[0]}`, "") : text, end - x1 - 8);
+      const name = label(text, end - x1 - 8);
       const y = rows[0][0] + 11;
       const x = clearPlace(arrows, textWidth(name, 10.5), x1 + 4, end - 4, y) ?? x1 + 4;
       if (name) names.push(svg("g", { class: "rv-band" }, svg("text", { x, y }, name)));

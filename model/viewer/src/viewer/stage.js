@@ -132,9 +132,9 @@ export class Stage {
     parts.push(isNarrow ? this.line(facts, 9, 50, text) : this.line(facts, left, center.cy + text + 2, text));
     parts.push(...this.log(state, isNarrow ? 59 : 2 * badge + 28));
     if (this.showsVoters) {
-      const whole = votersText(state.members);
+      const whole = votersText(state);
       const size = textWidth(whole, text) < width - 16 ? text : text - 1.5;
-      const voters = textWidth(whole, size) < width - 14 ? whole : whole.replace("voters ", "");
+      const voters = textWidth(whole, size) < width - 14 ? whole : votersText(state, "");
       parts.push(this.line(voters, 10, height - 10, size));
     }
     if (tag) {
@@ -229,7 +229,7 @@ export class Stage {
 
   // Returns what a client wrote with an entry, if the card has room for such texts.
   value(entry) {
-    const value = entry.value.startsWith("{") ? "conf" : written(entry);
+    const value = entry.kind === "configuration" ? "conf" : written(entry);
     return this.size.isNarrow ? "" : clip(value, VALUE, this.size.text * 0.68);
   }
 

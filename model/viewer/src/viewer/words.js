@@ -16,15 +16,14 @@ export function voteText(state) {
   return state.vote ? `vote ${state.vote}` : "no vote";
 }
 
-// Returns the voters of a configuration such as `{n1 n2 | n3}`, in which n3 is a learner.
-export function votersText(members) {
-  const voters = (members || "").replace(/[{}]/g, "").split("|")[0].trim();
-  return voters ? `voters ${voters}` : "no configuration";
+// Returns the voters of a server's configuration, after a title.
+export function votersText({ voters }, title = "voters ") {
+  return voters ? title + voters.join(" ") : "no configuration";
 }
 
-// Returns a time with its unit.
-export function timeText(at, unit) {
-  return unit === "us" ? `${(at / 1e6).toFixed(at % 1e6 ? 3 : 0)} s` : `step ${at}`;
+// Returns a time with its unit. `step` stands before the number of a step.
+export function timeText(at, unit, step = "step ") {
+  return unit === "us" ? `${(at / 1e6).toFixed(at % 1e6 ? 3 : 0)} s` : `${step}${at}`;
 }
 
 // Describes a message in full.
@@ -35,17 +34,15 @@ const VALUE_MAX = 32;
 
 // Returns what a client wrote with a log entry, such as `x=1`, or an empty text. The writes of a load are too many to
 // be named.
-export function written({ value }) {
-  if (/^(no-op$|session$|address-of-|load\/|delete-load\/|measure\/|\{)/.test(value)) return "";
+export function written({ kind, value }) {
+  if (kind !== "command") return "";
   return value.length > VALUE_MAX ? `${value.slice(0, VALUE_MAX)}…` : value;
 }
 
 // Returns the content of a log entry as text that can follow its index and term, such as ` (x=1)`.
-export function contentText({ value }) {
-  if (value === "no-op") return " (empty)";
-  if (value === "session") return " (registers the client)";
-  if (value.startsWith("{")) return ` with the configuration ${value}`;
-  return written({ value }) && ` (${value})`;
+export function contentText({ kind, value }) {
+  const texts = { "no-op": " (empty)", session: " (registers the client)", configuration: ` with the configuration ${value}`, routine: "" };
+  return texts[kind] ?? ` (${value})`;
 }
 
 // Describes a range of log entries.
@@ -72,7 +69,7 @@ export function changes(name, before, after) {
   phrases.push(...roleChanges(name, known, after), ...logChanges(before, after));
   if (after.commit > before.commit) phrases.push(`commits up to index ${after.commit}`);
   if (after.commit < known.commit) phrases.push(`forgets that index ${before.commit} is committed`);
-  const isAppended = after.log.some((entry) => entry.value === after.members);
+  const isAppended = after.log.some(({ kind, value }) => kind === "configuration" && value === after.members);
   if (after.members !== before.members && !isAppended) phrases.push(`uses the configuration ${after.members}`);
   return phrases;
 }
@@ -123,9 +120,8 @@ function logChanges(before, after) {
   if (added.length) phrases.push(`appends ${entries(added)}`);
   const synced = after.log.filter((entry) => entry.durable && before.log.some((other) => other.index === entry.index && other.term === entry.term && !other.durable));
   if (synced.length) phrases.push(`has ${entries(synced)} on disk`);
-  for (const [peer, progress] of Object.entries(after.progress || {})) {
-    const [now, was] = [progress, (before.progress || {})[peer] || progress].map((text) => Number(text.split("/")[0]));
-    if (now > was) phrases.push(`knows that ${peer} has index ${now}`);
+  for (const [peer, { matched }] of Object.entries(after.progress || {})) {
+    if (matched > before.progress?.[peer]?.matched) phrases.push(`knows that ${peer} has index ${matched}`);
   }
   return phrases;
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use raftlab_checker::browse;
-use raftlab_checker::story::Story;
+use raftlab_checker::execution::Execution;
 use raftlab_explorer::{Limit, Progress, explore};
 use raftlab_model::{Property, RaftModel, label};
 use raftlab_units::Failure;
@@ -144,20 +144,22 @@ impl Explorer {
 
 /// Returns the steps that are possible after a [path](browse::path), or `None` if the path is not possible.
 fn steps(model: &RaftModel, path: &str, properties: &Value) -> Option<Value> {
-    let story = browse::follow(model, path)?;
-    let option = |place: usize, story: &Story| {
+    let execution = browse::follow(model, path)?;
+    let option = |place: usize, execution: &Execution| {
         let mut safety = Property::all().filter(|property| !property.is_liveness());
-        let svg = draw::svg(&story.stream("", safety.find(|property| story.violation(property).is_some())));
-        json!({"actionIndex": place, "state": format!("{:#?}", story.last()), "svg": svg, "properties": properties})
+        let svg =
+            draw::svg(&execution.stream("", safety.find(|property| execution.violation(property).is_some())));
+        json!({"actionIndex": place, "state": format!("{:#?}", execution.last()), "svg": svg, "properties": properties})
     };
     if path.split('/').all(str::is_empty) {
-        return Some(json!([option(0, &story)]));
+        return Some(json!([option(0, &execution)]));
     }
-    let steps = model.next_steps(story.last()).into_iter().enumerate().map(|(place, (action, _))| {
-        let mut next = story.clone();
+    let steps = model.next_steps(execution.last()).into_iter().enumerate().map(|(place, (action, _))| {
+        let mut next = execution.clone();
         let label = next.push(model, action)?.label.clone();
         let mut step = option(place, &next);
-        (step["action"], step["outcome"]) = (label.into(), next.record(story.steps.len()).join("\n").into());
+        (step["action"], step["outcome"]) =
+            (label.into(), next.record(execution.steps.len()).join("\n").into());
         Some(step)
     });
     steps.collect()

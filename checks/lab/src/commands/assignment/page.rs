@@ -12,7 +12,7 @@ use raftlab_runner::{Record, Report};
 use raftlab_scenario::{Command, Expect, Expected};
 use raftlab_viewer::overview::{self, Evidence, Part, Row};
 
-use crate::commands::start::On;
+use crate::commands::start::BackendKind;
 
 /// Maximum number of lines of evidence in one part.
 const LINES_MAX: usize = 20;
@@ -181,7 +181,7 @@ pub const BEHAVIOURS: &[Behaviour] = &[
 ];
 
 /// Returns the page about the runs of one or more systems.
-pub fn page(systems: &BTreeMap<On, Runs>) -> String {
+pub fn page(systems: &BTreeMap<BackendKind, Runs>) -> String {
     let rows = BEHAVIOURS.iter().map(|behaviour| [behaviour.title, behaviour.property, behaviour.scenario]);
     let rows = once(["behaviour", "rests on", "scenario"]).chain(rows);
     let table = rows.map(|cells| Row { cells: cells.map(String::from), differs: false }).collect();
@@ -198,18 +198,19 @@ pub fn page(systems: &BTreeMap<On, Runs>) -> String {
 }
 
 impl Behaviour {
-    fn part(&self, systems: &BTreeMap<On, Runs>) -> Part {
+    fn part(&self, systems: &BTreeMap<BackendKind, Runs>) -> Part {
         let story = |on| format!("{}/index.html", super::path(on, self.scenario));
         let text = vec![self.guarantee.into(), self.explanation.into()];
         let part = Part { title: self.title.into(), text, ..Part::default() };
-        if let (1, Some(Ok(report))) = (systems.len(), systems.get(&On::Sim).map(|runs| &runs[self.scenario]))
+        if let (1, Some(Ok(report))) =
+            (systems.len(), systems.get(&BackendKind::Sim).map(|runs| &runs[self.scenario]))
         {
             // The latencies of reads are a table, and the operations around a stale read are a drawing.
             let has_columns = matches!(self.shown, Shown::SingleReader | Shown::Section(Section::Clients));
-            let links = vec![("the whole story".into(), story(On::Sim))];
+            let links = vec![("the whole story".into(), story(BackendKind::Sim))];
             return Part { evidence: self.evidence(report), has_columns, links, ..part };
         }
-        let side = |(on, runs): (&On, &Runs)| match &runs[self.scenario] {
+        let side = |(on, runs): (&BackendKind, &Runs)| match &runs[self.scenario] {
             Ok(report) => {
                 let verdict = format!("{}  {}\n", report.verdict.verdict, report.verdict.summary());
                 let system = report.record.setup.system.clone().unwrap_or_else(|| format!("raftlab ({on})"));

@@ -9,7 +9,9 @@ use std::path::Path;
 use fs_err as fs;
 use raftlab_units::Failure;
 
+use raftlab_judge::journals::is_generated;
 use raftlab_runner::record::disk_log::{DiskWrite, KeyWrite};
+use raftlab_viewer::stream::EntryKind;
 
 /// Maximum length of an entry's text, in characters.
 const VALUE_MAX: usize = 60;
@@ -75,11 +77,16 @@ fn write(record: &Message<'_>, name: &dyn Fn(u64) -> Option<String>) -> Option<D
             let mut hasher = DefaultHasher::new();
             hasher.write(data.bytes(4));
             let is_change = data.number(1) > 0;
-            let value = if is_change { change(data.bytes(4), name) } else { command(data.bytes(4)) };
+            let (kind, value) = if is_change {
+                (EntryKind::Configuration, change(data.bytes(4), name))
+            } else {
+                command(data.bytes(4))
+            };
             let value = value.chars().take(VALUE_MAX).collect();
             Some(DiskWrite::Entry {
                 index: data.number(3),
                 term: data.number(2),
+                kind,
                 value,
                 digest: hasher.finish(),
             })
@@ -137,22 +144,23 @@ fn change(bytes: &[u8], name: &dyn Fn(u64) -> Option<String>) -> String {
 }
 
 /// Describes an `etcdserverpb.InternalRaftRequest`.
-fn command(bytes: &[u8]) -> String {
+fn command(bytes: &[u8]) -> (EntryKind, String) {
     let request = Message::parse(bytes);
     let (put, delete) = (Message::parse(request.bytes(4)), Message::parse(request.bytes(5)));
+    let kind = |key| if is_generated(key) { EntryKind::Routine } else { EntryKind::Command };
     if bytes.is_empty() {
-        "no-op".into()
+        (EntryKind::NoOp, "no-op".into())
     } else if !request.bytes(2).is_empty() {
         // A request of the old API, which etcd uses for names and versions of members.
-        "members' data".into()
+        (EntryKind::Routine, "members' data".into())
     } else if !put.0.is_empty() {
-        format!("{}={}", text(put.bytes(1)), text(put.bytes(2)))
+        (kind(put.bytes(1)), format!("{}={}", text(put.bytes(1)), text(put.bytes(2))))
     } else if !delete.0.is_empty() {
-        format!("delete {}", text(delete.bytes(1)))
+        (kind(delete.bytes(1)), format!("delete {}", text(delete.bytes(1))))
     } else if !request.bytes(6).is_empty() {
-        "transaction".into()
+        (EntryKind::Routine, "transaction".into())
     } else {
-        "other".into()
+        (EntryKind::Routine, "other".into())
     }
 }
 

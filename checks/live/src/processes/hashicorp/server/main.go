@@ -563,7 +563,7 @@ type store struct {
 	writes  []time.Duration
 }
 
-// A line of the journal, as in checks/lab/src/run/disk_log.rs.
+// A line of the journal, as in checks/runner/src/record/disk_log.rs.
 type line struct {
 	Entry *struct {
 		Index  uint64 `json:"index"`
@@ -644,7 +644,8 @@ func (s *store) write(kind string, fields object) {
 func (s *store) writeEntry(entry *raft.Log) {
 	hash := fnv.New64a()
 	hash.Write(append([]byte{byte(entry.Type)}, entry.Data...))
-	s.write("entry", object{"index": entry.Index, "term": entry.Term, "value": describe(entry), "digest": hash.Sum64()})
+	kind, value := describe(entry)
+	s.write("entry", object{"index": entry.Index, "term": entry.Term, "kind": kind, "value": value, "digest": hash.Sum64()})
 }
 
 func (s *store) writeState() {
@@ -653,20 +654,26 @@ func (s *store) writeState() {
 	s.write("state", object{"term": s.term, "vote": s.vote, "commit": s.commit})
 }
 
-func describe(entry *raft.Log) string {
+// describe returns the kind of an entry, and its content for people.
+func describe(entry *raft.Log) (kind, value string) {
 	switch entry.Type {
 	case raft.LogCommand:
 		var command request
-		if json.Unmarshal(entry.Data, &command) == nil && command.Op == "put" {
-			return command.Key + "=" + *command.Value
+		isValid := json.Unmarshal(entry.Data, &command) == nil
+		kind = "command"
+		if strings.HasPrefix(command.Key, "load/") || strings.HasPrefix(command.Key, "measure/") {
+			kind = "routine"
 		}
-		return strings.TrimSpace(command.Op + " " + command.Key)
+		if isValid && command.Op == "put" {
+			return kind, command.Key + "=" + *command.Value
+		}
+		return kind, strings.TrimSpace(command.Op + " " + command.Key)
 	case raft.LogConfiguration:
-		return membersText(entry)
+		return "configuration", membersText(entry)
 	case raft.LogBarrier:
-		return "barrier"
+		return "routine", "barrier"
 	default:
-		return "no-op"
+		return "no-op", "no-op"
 	}
 }
 

@@ -1,20 +1,23 @@
 //! An execution, step by step: what each server did, and why. Traces record it, and the viewer draws it.
 
-use raftlab_core::{Index, NodeId, Raft, Role, Standing, Timer};
-use raftlab_model::{Action, Event, Property, RaftModel, Sent, Server, StepOutput, Tick, World, at, label};
+use raftlab_core::{Command, Index, NodeId, Raft, Role, Standing, Timer};
+use raftlab_model::{Action, Event, Property, RaftModel, Sent, Server, State, StepOutput, Tick, at, label};
+use raftlab_viewer::stream::EntryKind;
 
 use crate::explain::{Reason, explain};
 use crate::stream::role;
 
 /// An execution of the model.
 #[derive(Clone, Debug)]
-pub struct Story {
+pub struct Execution {
     /// State before the first step.
-    pub initial: World,
+    pub initial: State,
     /// Steps in order.
     pub steps: Vec<Step>,
+    /// Returns the kind and the text of a command, for the viewer. The model's own commands are text already.
+    pub describe: fn(&Command) -> (EntryKind, String),
     /// True if the bounds allow membership changes. Each step then shows the configuration of its server.
-    changes_configuration: bool,
+    pub changes_configuration: bool,
 }
 
 /// One step of an execution.
@@ -29,7 +32,7 @@ pub struct Step {
     /// Writes that reached the disk of the server, and messages that it sent.
     pub done: StepOutput,
     /// State of the world after the step.
-    pub after: World,
+    pub after: State,
     /// Reasons for the step.
     pub reasons: Vec<Reason>,
 }
@@ -41,20 +44,21 @@ impl Step {
     }
 }
 
-impl Story {
+impl Execution {
     /// Creates an execution without steps that starts in `initial`.
-    pub fn at(model: &RaftModel, initial: World) -> Story {
+    pub fn at(model: &RaftModel, initial: State) -> Execution {
         let changes_configuration = model.setup().bounds.max_config_changes > 0;
-        Story { initial, steps: Vec::new(), changes_configuration }
+        let describe = |command: &Command| (EntryKind::Command, command.to_string());
+        Execution { initial, steps: Vec::new(), describe, changes_configuration }
     }
 
     /// Takes `actions` from the initial state of `model`. Returns `None` if one of them is not possible.
-    pub fn of(model: &RaftModel, actions: impl IntoIterator<Item = Action>) -> Option<Story> {
-        let mut story = Story::at(model, model.initial());
+    pub fn of(model: &RaftModel, actions: impl IntoIterator<Item = Action>) -> Option<Execution> {
+        let mut execution = Execution::at(model, model.initial());
         for action in actions {
-            story.push(model, action)?;
+            execution.push(model, action)?;
         }
-        Some(story)
+        Some(execution)
     }
 
     /// Describes the kind of step that is taken most often, and the latest among equals. Requests do not count, because the
@@ -83,14 +87,14 @@ impl Story {
         let at = at(&action);
         let reasons = match &at {
             Some((id, event)) => explain(server(before, *id), event, server(&after, *id), &done),
-            None => vec![Reason::context("networks can lose messages".to_string())],
+            None => vec![Reason::plain("networks can lose messages")],
         };
         self.steps.push(Step { label: label(&action), action, at, done, after, reasons });
         self.steps.last()
     }
 
     /// Returns the state after the last step.
-    pub fn last(&self) -> &World {
+    pub fn last(&self) -> &State {
         self.steps.last().map_or(&self.initial, |step| &step.after)
     }
 
@@ -100,7 +104,7 @@ impl Story {
     }
 
     /// Returns the state before step `index`, counted from 0.
-    pub fn before(&self, index: usize) -> &World {
+    pub fn before(&self, index: usize) -> &State {
         index.checked_sub(1).map_or(&self.initial, |previous| &self.steps[previous].after)
     }
 
@@ -139,8 +143,8 @@ impl Story {
 /// # Panics
 ///
 /// Panics if the world has no such server.
-pub fn server(world: &World, id: NodeId) -> &Server {
-    world.servers().into_iter().find(|server| server.raft.id() == id).expect("the world has this server")
+pub fn server(state: &State, id: NodeId) -> &Server {
+    state.servers().into_iter().find(|server| server.raft.id() == id).expect("the world has this server")
 }
 
 /// Returns lines about the changes of the Raft state. Role and term share one line. votedFor has none here, because its

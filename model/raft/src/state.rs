@@ -63,14 +63,14 @@ pub struct Setup {
 pub struct RaftModel {
     pub(crate) inner: ActorModel<ServerActor>,
     pub(crate) setup: Arc<Setup>,
-    /// Maximum of each counter in `World::spent`, such as the number of crashes.
+    /// Maximum of each counter in `State::spent`, such as the number of crashes.
     pub(crate) limits: Arc<[u32]>,
     counters: Arc<Counters>,
 }
 
-/// A state of the world.
+/// A state of the whole cluster: servers, network, and what is left of the bounds.
 #[derive(Clone)]
-pub struct World {
+pub struct State {
     inner: ActorModelState<ServerActor>,
     /// Counters of the limited events so far, such as crashes and proposals (see `budgets.rs`).
     spent: Box<[u32]>,
@@ -162,13 +162,13 @@ impl RaftModel {
     /// # Panics
     ///
     /// Never, because an actor model always has an initial state.
-    pub fn initial(&self) -> World {
+    pub fn initial(&self) -> State {
         let inner = self.inner.init_states().pop().expect("an actor model has one initial state");
-        World { inner, spent: vec![0; self.limits.len()].into(), depth: 0 }
+        State { inner, spent: vec![0; self.limits.len()].into(), depth: 0 }
     }
 
     /// Returns the actions that change the state, each with the state that it leads to.
-    pub fn successors(&self, world: &World) -> Vec<(Action, World)> {
+    pub fn successors(&self, world: &State) -> Vec<(Action, State)> {
         let mut actions = Vec::new();
         self.actions(world, &mut actions);
         let next = |action: Action| {
@@ -179,7 +179,7 @@ impl RaftModel {
 
     /// Returns the state after `action`, without updating the counters. `None` if stateright ignores the action because
     /// it has no effect.
-    pub fn next(&self, world: &World, action: Action) -> Option<World> {
+    pub fn next(&self, world: &State, action: Action) -> Option<State> {
         let mut spent = world.spent.clone();
         self.spends(&action, &mut spent);
         let mut inner = self.inner.next_state(&world.inner, action)?;
@@ -196,11 +196,11 @@ impl RaftModel {
         if self.setup.remove_dead {
             remove_dead(&mut inner);
         }
-        Some(World { inner, spent, depth: world.depth + 1 })
+        Some(State { inner, spent, depth: world.depth + 1 })
     }
 
     /// Returns the messages and disk writes that `action` causes at its server.
-    pub fn explain(&self, world: &World, action: &Action) -> StepOutput {
+    pub fn explain(&self, world: &State, action: &Action) -> StepOutput {
         at(action).map_or_else(StepOutput::default, |(id, event)| {
             let index = usize::from(actor_id(id));
             self.inner.actors[index].react(&world.inner.actor_states[index], &event).1
@@ -208,7 +208,7 @@ impl RaftModel {
     }
 
     /// Returns whether `action` stays within the bounds, such as the maximum number of crashes.
-    fn affords(&self, world: &World, action: &Action) -> bool {
+    fn affords(&self, world: &State, action: &Action) -> bool {
         self.spends(action, &mut world.spent.clone())
     }
 
@@ -223,7 +223,7 @@ impl RaftModel {
         budgets::acknowledged(&self.setup.bounds, before, after)
     }
 
-    fn judge<const AT: usize>(&self, world: &World) -> bool {
+    fn judge<const AT: usize>(&self, world: &State) -> bool {
         let property = Property::all().nth(AT).expect("as many judgements as properties");
         if property.holds(&world.servers()).is_ok() {
             // stateright's simulation starts new random walks until it discovers something. To stop it, report a
@@ -240,14 +240,14 @@ impl RaftModel {
 }
 
 impl Model for RaftModel {
-    type State = World;
+    type State = State;
     type Action = Action;
 
-    fn init_states(&self) -> Vec<World> {
+    fn init_states(&self) -> Vec<State> {
         vec![self.initial()]
     }
 
-    fn actions(&self, world: &World, actions: &mut Vec<Action>) {
+    fn actions(&self, world: &State, actions: &mut Vec<Action>) {
         // End a stopped search by offering no more actions. The counters record that it is incomplete.
         if self.counters.is_stopped() {
             return;
@@ -263,7 +263,7 @@ impl Model for RaftModel {
         }
     }
 
-    fn next_state(&self, world: &World, action: Action) -> Option<World> {
+    fn next_state(&self, world: &State, action: Action) -> Option<State> {
         let kind = Kind::of(&action);
         let next = self.next(world, action)?;
         self.counters.note_taken(kind, next.depth);
@@ -292,7 +292,7 @@ impl Model for RaftModel {
 
 /// Returns one function pointer per property, as stateright requires. A function pointer cannot capture the property,
 /// so its position is a constant of the function. The functions after the last property are never called.
-fn judge_functions() -> [fn(&RaftModel, &World) -> bool; 64] {
+fn judge_functions() -> [fn(&RaftModel, &State) -> bool; 64] {
     const { assert!(COUNT <= 64, "there are more properties than functions") };
     macro_rules! at {
         ($($at:literal)*) => { [$(RaftModel::judge::<$at>),*] };
@@ -301,7 +301,7 @@ fn judge_functions() -> [fn(&RaftModel, &World) -> bool; 64] {
         32 33 34 35 36 37 38 39 40 41 42 43 44 45 46 47 48 49 50 51 52 53 54 55 56 57 58 59 60 61 62 63)
 }
 
-impl World {
+impl State {
     /// Returns the servers, starting with `n1`.
     pub fn servers(&self) -> Vec<&Server> {
         self.inner.actor_states.iter().map(|server| &**server).collect()
@@ -321,8 +321,8 @@ impl World {
     /// Returns the same world with its servers renamed. Used to test symmetry reduction, which itself renames only
     /// parts of a state.
     #[must_use]
-    pub fn renamed(&self, renaming: &Renaming) -> World {
-        let World { inner, spent, depth } = self;
+    pub fn renamed(&self, renaming: &Renaming) -> State {
+        let State { inner, spent, depth } = self;
         let servers = inner.actor_states.iter().map(|server| Arc::new(renaming.server(server)));
         let inner = ActorModelState {
             actor_states: renaming.permuted(servers),
@@ -334,7 +334,7 @@ impl World {
             actor_storages: renaming.permuted(inner.actor_storages.iter().copied()),
         };
         let spent = budgets::permuted(spent, |at| usize::from(renaming.actor(Id::from(at)))).into();
-        World { inner, spent, depth: *depth }
+        State { inner, spent, depth: *depth }
     }
 
     /// Returns the number of steps on the path by which the search reached this state.
@@ -390,19 +390,19 @@ fn remove_dead(state: &mut ActorModelState<ServerActor>) {
     }
 }
 
-impl PartialEq for World {
-    fn eq(&self, other: &World) -> bool {
+impl PartialEq for State {
+    fn eq(&self, other: &State) -> bool {
         self.spent == other.spent
             && self.inner.actor_states == other.inner.actor_states
             && self.inner.network == other.inner.network
     }
 }
 
-impl Eq for World {}
+impl Eq for State {}
 
 /// Covers everything that equality compares. Armed timers follow from the servers, and stateright's own storage and
 /// crashes are not used.
-impl Hash for World {
+impl Hash for State {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.spent.hash(state);
         self.inner.actor_states.hash(state);
@@ -426,7 +426,7 @@ fn unordered<T: Hash>(all: impl Iterator<Item = (T, usize)>) -> (u64, u64) {
     })
 }
 
-impl fmt::Debug for World {
+impl fmt::Debug for State {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for server in self.servers() {
             writeln!(f, "{}{}", server.raft, if server.is_synced() { "" } else { " unsynced" })?;

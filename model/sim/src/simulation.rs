@@ -1,6 +1,6 @@
-//! The simulated world: servers, links, clients and virtual time.
+//! The simulation: servers, links, clients and virtual time.
 //!
-//! `world/faults.rs` injects faults, and `world/datagrams.rs` carries messages between servers.
+//! `simulation/faults.rs` injects faults, and `simulation/datagrams.rs` carries messages between servers.
 
 mod datagrams;
 mod faults;
@@ -28,13 +28,13 @@ use crate::host_bugs::{HostBugs, NoBugs};
 use crate::incarnation::{Incarnation, Input, Outgoing};
 use crate::physics::Durations;
 use crate::server::{JoinMode, Server, Spec};
-use crate::watch::WorldObserver;
+use crate::watch::SimulationObserver;
 
 /// A function that changes a core's configuration before the server starts, for example to disable a rule.
 pub type Shape = Box<dyn Fn(Config) -> Config + Send>;
 
-/// A simulated world. Nothing happens in it until [`run`](World::run) is called.
-pub struct World {
+/// A simulation. Nothing happens in it until [`run`](Simulation::run) is called.
+pub struct Simulation {
     spec: Spec,
     physics: Durations,
     shape: Shape,
@@ -46,7 +46,7 @@ pub struct World {
     servers: BTreeMap<NodeId, Server>,
     clients: Clients,
     notes: Vec<Event>,
-    watch: Box<dyn WorldObserver>,
+    watch: Box<dyn SimulationObserver>,
     fingerprint: DefaultHasher,
     events: u64,
     /// Number of log entries, and of KiB of snapshots, in all messages so far.
@@ -75,10 +75,10 @@ enum Scheduled {
     BackoffEnds { client: ClientId, attempt: u64 },
 }
 
-impl World {
-    /// Creates a world without servers.
-    pub fn new(seed: u64, spec: Spec, physics: Durations, watch: Box<dyn WorldObserver>) -> World {
-        World {
+impl Simulation {
+    /// Creates a simulation without servers.
+    pub fn new(seed: u64, spec: Spec, physics: Durations, watch: Box<dyn SimulationObserver>) -> Simulation {
+        Simulation {
             spec,
             physics,
             shape: Box::new(|config| config),
@@ -100,14 +100,14 @@ impl World {
 
     /// Sets a function that changes the configuration of every server that starts.
     #[must_use]
-    pub fn with_shape(self, shape: Shape) -> World {
-        World { shape, ..self }
+    pub fn with_shape(self, shape: Shape) -> Simulation {
+        Simulation { shape, ..self }
     }
 
     /// Injects `bugs` into all servers that are added from now on.
     #[must_use]
-    pub fn with_host_bugs(self, bugs: Arc<dyn HostBugs>) -> World {
-        World { bugs, ..self }
+    pub fn with_host_bugs(self, bugs: Arc<dyn HostBugs>) -> Simulation {
+        Simulation { bugs, ..self }
     }
 
     /// Returns the simulated time. The servers' own clocks may differ from it.
@@ -120,7 +120,7 @@ impl World {
         &self.real
     }
 
-    /// Returns how long messages, disk syncs and snapshots take in this world.
+    /// Returns how long messages, disk syncs and snapshots take in this simulation.
     pub fn physics(&self) -> &Durations {
         &self.physics
     }
@@ -140,20 +140,20 @@ impl World {
         self.events
     }
 
-    /// Returns a measure of the time and memory that the world has needed: its [events](World::events), plus the log
+    /// Returns a measure of the time and memory that the simulation has needed: its [events](Simulation::events), plus the log
     /// entries and the KiB of snapshots in its messages.
     pub fn work(&self) -> u64 {
         self.events + self.payload
     }
 
-    /// Limits the [work](World::work). After that much, the world stands still.
+    /// Limits the [work](Simulation::work). After that much, the simulation stands still.
     pub fn limit_work(&mut self, max: u64) {
         self.work_max = max;
     }
 
     /// Returns a hash of everything that has happened, and of the state of every server.
     ///
-    /// Two worlds with the same seed and the same calls have the same fingerprint. Any difference changes it, except
+    /// Two simulations with the same seed and the same calls have the same fingerprint. Any difference changes it, except
     /// for hash collisions.
     pub fn fingerprint(&self) -> u64 {
         let mut print = self.fingerprint.clone();
@@ -209,7 +209,7 @@ impl World {
         }
     }
 
-    /// Starts a server. Does nothing if the world has no server with this name.
+    /// Starts a server. Does nothing if the simulation has no server with this name.
     ///
     /// # Errors
     ///
@@ -237,7 +237,12 @@ impl World {
 
     /// Adds a client. If `only` is given, it sends its requests to that server and no other.
     pub fn client(&mut self, only: Option<NodeId>) -> ClientId {
-        self.clients.add(only)
+        self.clients.add(only, true)
+    }
+
+    /// Adds a client that sends each request once, to this server.
+    pub fn client_without_retries(&mut self, server: NodeId) -> ClientId {
+        self.clients.add(Some(server), false)
     }
 
     /// Returns whether the client is waiting for a response.
@@ -429,9 +434,9 @@ impl World {
     }
 }
 
-impl fmt::Debug for World {
+impl fmt::Debug for Simulation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let up = self.servers.values().filter(|server| server.is_up()).count();
-        write!(f, "a world at {} us: {up} of {} servers up", self.now.0, self.servers.len())
+        write!(f, "a simulation at {} us: {up} of {} servers up", self.now.0, self.servers.len())
     }
 }

@@ -9,9 +9,9 @@ use raftlab_node::traffic::Kind;
 use raftlab_node::wire::{Header, Received};
 use raftlab_units::micros;
 
-use super::{Scheduled, World};
+use super::{Scheduled, Simulation};
 
-impl World {
+impl Simulation {
     /// Sends a message, subject to the faults of the sender's link.
     pub(super) fn send(&mut self, from: NodeId, to: NodeId, message: &Message) {
         self.payload += match &message.body {

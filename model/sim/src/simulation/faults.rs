@@ -7,14 +7,14 @@ use raftlab_node::disk::{self, MemoryDisk};
 use raftlab_node::wal::Damage;
 use rand_chacha::rand_core::RngCore;
 
-use super::{Scheduled, World};
+use super::{Scheduled, Simulation};
 use crate::client::AttemptResult;
 use crate::incarnation::Incarnation;
 
 /// Upper bound for the disk operations that take effect when a crash interrupts a write.
 const OPERATIONS_MAX: u32 = 8;
 
-impl World {
+impl Simulation {
     /// Kills a server's process, as `kill -9` does. The machine keeps running, so the next start finds everything
     /// that was written, synced or not. Returns whether the server was running.
     pub fn kill(&mut self, id: NodeId) -> bool {
@@ -144,7 +144,7 @@ impl World {
         server.damage_log(damage, self.spec.segment_bytes, &mut self.rng)
     }
 
-    /// Makes a copy of a server's disk as it is now, for [`restore_disk`](World::restore_disk).
+    /// Makes a copy of a server's disk as it is now, for [`restore_disk`](Simulation::restore_disk).
     pub fn copy_disk(&mut self, id: NodeId) {
         if let Some(server) = self.servers.get_mut(&id) {
             server.copy = Some(server.disk().crash(|| true));

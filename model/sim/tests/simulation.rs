@@ -1,0 +1,345 @@
+//! The simulation behaves like a real cluster, and the same seed always gives the same run.
+
+use std::sync::Arc;
+
+use raftlab_core::{Features, Lease, NodeId, ReadMode, Span, Time};
+use raftlab_node::chaos::{DiskFault, Fault, LinkFault};
+use raftlab_node::kv::{Bytes, Operation, Response};
+use raftlab_node::role::Role;
+use raftlab_node::timers::Timing;
+use raftlab_node::wal::Damage;
+use raftlab_sim::host::StartError;
+use raftlab_sim::{ClientRequest, ClientResponse, JoinMode, NoBugs, Simulation, Spec};
+
+use crate::clients::{request, run_for};
+use crate::support::{MS, SECOND, elect_leader, leader, servers, spec, start_cluster};
+
+/// Returns a running cluster without host bugs.
+fn simulation(seed: u64, count: u64, spec: Spec) -> Simulation {
+    start_cluster(seed, count, spec, Arc::new(NoBugs))
+}
+
+fn put(key: &str, value: &str) -> ClientRequest {
+    ClientRequest::Execute(Operation::Put { key: key.into(), value: value.into() })
+}
+
+fn value(simulation: &Simulation, id: NodeId, key: &str) -> Option<Bytes> {
+    let node = simulation.server(id).and_then(|server| server.node())?;
+    node.store().get(key.as_bytes()).map(|pair| pair.value.clone())
+}
+
+#[test]
+fn a_write_is_replicated_and_read() {
+    let mut simulation = simulation(1, 3, spec());
+    elect_leader(&mut simulation);
+    let client = simulation.client(None);
+    assert!(matches!(
+        request(&mut simulation, client, put("a", "1")),
+        ClientResponse::Done(Response::Done { existed: false, .. })
+    ));
+    assert_eq!(
+        request(&mut simulation, client, ClientRequest::Get("a".into())),
+        ClientResponse::Value(Some("1".into()))
+    );
+    run_for(&mut simulation, 200 * MS);
+    for id in servers(3) {
+        assert_eq!(value(&simulation, id, "a"), Some("1".into()), "{id}");
+    }
+}
+
+#[test]
+fn acknowledged_writes_survive_a_power_failure_of_all_servers() {
+    for seed in 0..50 {
+        let mut simulation = simulation(seed, 3, spec());
+        elect_leader(&mut simulation);
+        let client = simulation.client(None);
+        assert!(matches!(request(&mut simulation, client, put("a", "1")), ClientResponse::Done(_)));
+        for id in servers(3) {
+            assert!(simulation.cut_power(id));
+        }
+        for id in servers(3) {
+            simulation.start(id).unwrap();
+        }
+        elect_leader(&mut simulation);
+        let read = request(&mut simulation, client, ClientRequest::Get("a".into()));
+        assert_eq!(read, ClientResponse::Value(Some("1".into())), "seed {seed}");
+    }
+}
+
+/// A follower is killed between a write and its sync. It restarts, reads the entry from the page cache, and
+/// acknowledges it, so the client is told that its write is done. Then the follower's machine loses power, and the
+/// old leader stays down.
+#[test]
+fn entries_acknowledged_after_a_restart_survive_a_power_failure() {
+    let mut acknowledged = 0;
+    for seed in 0..100 {
+        let mut simulation = simulation(seed, 3, spec());
+        let leader = elect_leader(&mut simulation);
+        let mut others = servers(3).into_iter().filter(|id| *id != leader);
+        let (follower, other) = (others.next().unwrap(), others.next().unwrap());
+        simulation.stop(other);
+        let client = simulation.client(Some(leader));
+        let before = simulation.status(follower).unwrap().last;
+        // Without a session, no later write makes the lost one durable.
+        simulation.request(
+            client,
+            ClientRequest::ExecuteOnce(Operation::Put { key: "a".into(), value: "1".into() }),
+        );
+        while simulation.status(follower).unwrap().last == before {
+            run_for(&mut simulation, 10);
+        }
+        run_for(&mut simulation, seed * 5);
+        simulation.kill(follower);
+        simulation.start(follower).unwrap();
+        let answered = simulation.run(Time(simulation.now().0 + SECOND));
+        if !answered.is_some_and(|answered| matches!(answered.response, ClientResponse::Done(_))) {
+            continue;
+        }
+        acknowledged += 1;
+        simulation.kill(leader);
+        simulation.cut_power(follower);
+        simulation.start(follower).unwrap();
+        simulation.start(other).unwrap();
+        elect_leader(&mut simulation);
+        let reader = simulation.client(None);
+        let read = request(&mut simulation, reader, ClientRequest::Get("a".into()));
+        assert_eq!(read, ClientResponse::Value(Some("1".into())), "seed {seed}");
+    }
+    assert!(acknowledged > 50, "{acknowledged}");
+}
+
+#[test]
+fn a_power_failure_may_lose_unsynced_writes() {
+    let mut lost = 0;
+    for seed in 0..20 {
+        let mut simulation = simulation(seed, 1, spec());
+        elect_leader(&mut simulation);
+        let client = simulation.client(None);
+        simulation.request(client, put("a", "1"));
+        // The write has reached the disk, but is not synced.
+        run_for(&mut simulation, 450);
+        simulation.cut_power(NodeId(1));
+        assert!(matches!(
+            simulation.run(Time(simulation.now().0 + 10 * SECOND)).unwrap().response,
+            ClientResponse::Unknown(_) | ClientResponse::NotDone(_)
+        ));
+        simulation.start(NodeId(1)).unwrap();
+        elect_leader(&mut simulation);
+        lost += u32::from(value(&simulation, NodeId(1), "a").is_none());
+    }
+    assert!(lost > 0);
+}
+
+#[test]
+fn a_crashed_leader_is_replaced() {
+    let mut simulation = simulation(2, 3, spec());
+    let first = elect_leader(&mut simulation);
+    let term = simulation.status(first).unwrap().term;
+    simulation.kill(first);
+    let second = elect_leader(&mut simulation);
+    assert!(second != first && simulation.status(second).unwrap().term > term);
+    let notes = simulation.take_events();
+    let became_leader = |note: &&raftlab_node::event::Event| note.role() == Some(Role::Leader);
+    assert_eq!(notes.iter().filter(became_leader).count(), 2, "{notes:?}");
+}
+
+#[test]
+fn the_same_seed_gives_the_same_run() {
+    let run = |seed| {
+        let mut simulation = simulation(seed, 3, spec());
+        let first = elect_leader(&mut simulation);
+        let client = simulation.client(None);
+        request(&mut simulation, client, put("a", "1"));
+        simulation.kill(first);
+        elect_leader(&mut simulation);
+        simulation.start(first).unwrap();
+        request(&mut simulation, client, put("b", "2"));
+        run_for(&mut simulation, SECOND);
+        (simulation.fingerprint(), simulation.events(), simulation.now())
+    };
+    assert_eq!(run(7), run(7));
+    assert_ne!(run(7).0, run(8).0);
+}
+
+#[test]
+fn a_partitioned_leader_is_replaced_and_steps_down() {
+    let mut simulation = simulation(3, 3, spec());
+    let first = elect_leader(&mut simulation);
+    let cut = LinkFault { cut: true, ..LinkFault::default() };
+    for other in servers(3).into_iter().filter(|other| *other != first) {
+        simulation.set_link(first, other, cut);
+        simulation.set_link(other, first, cut);
+    }
+    run_for(&mut simulation, 4 * SECOND);
+    let second = leader(&simulation).unwrap();
+    assert_ne!(second, first);
+    assert_eq!(simulation.status(first).unwrap().role, Role::PreCandidate);
+    assert!(simulation.server(first).unwrap().fired.count(Fault::LinkCut) > 0);
+    simulation.heal();
+    run_for(&mut simulation, 2 * SECOND);
+    assert_eq!(simulation.status(first).unwrap().leader, Some(second));
+}
+
+#[test]
+fn a_stalled_write_finishes_when_the_disk_is_healed() {
+    let mut simulation = simulation(4, 1, spec());
+    elect_leader(&mut simulation);
+    let client = simulation.client(None);
+    simulation.set_disk(NodeId(1), DiskFault { stall: true, ..DiskFault::default() });
+    simulation.request_with_timeout(client, put("a", "1"), Span(60 * SECOND));
+    run_for(&mut simulation, 30 * SECOND);
+    assert_eq!(simulation.server(NodeId(1)).unwrap().fired.count(Fault::DiskStall), 1);
+    simulation.heal();
+    assert!(matches!(simulation.run(Time(100 * SECOND)).unwrap().response, ClientResponse::Done(_)));
+}
+
+#[test]
+fn a_paused_server_catches_up_afterwards() {
+    let mut simulation = simulation(5, 3, spec());
+    let first = elect_leader(&mut simulation);
+    assert!(simulation.pause(first, Span(3 * SECOND)));
+    run_for(&mut simulation, 2_900 * MS);
+    let second = leader(&simulation).unwrap();
+    assert!(simulation.status(first).is_none() && second != first);
+    run_for(&mut simulation, 200 * MS);
+    assert_eq!(simulation.status(first).unwrap().role, Role::Follower);
+}
+
+#[test]
+fn timers_fire_early_on_a_fast_clock() {
+    let mut simulation = simulation(6, 3, spec());
+    let first = elect_leader(&mut simulation);
+    let other = servers(3).into_iter().find(|id| *id != first).unwrap();
+    let pre_votes = |simulation: &Simulation, of: NodeId| {
+        let sent =
+            simulation.server(of).unwrap().traffic.sent_by_kind().find(|(kind, _)| *kind == "pre_vote");
+        sent.unwrap().1
+    };
+    let before = (pre_votes(&simulation, other), pre_votes(&simulation, first));
+    simulation.set_clock(other, 50_000_000);
+    run_for(&mut simulation, SECOND);
+    assert!(simulation.server(other).unwrap().fired.count(Fault::ClockRate) > 0);
+    assert!(pre_votes(&simulation, other) > before.0 + 10, "{}", pre_votes(&simulation, other));
+    assert_eq!(pre_votes(&simulation, first), before.1, "no other server starts a pre-vote");
+}
+
+#[test]
+fn a_flipped_bit_is_detected_or_harmless() {
+    let mut refused = 0;
+    for seed in 0..30 {
+        let mut simulation = simulation(seed, 1, spec());
+        elect_leader(&mut simulation);
+        let client = simulation.client(None);
+        request(&mut simulation, client, put("a", "1"));
+        assert_eq!(simulation.damage_log(NodeId(1), Damage::Bit), None, "the server is running");
+        simulation.stop(NodeId(1));
+        assert!(simulation.damage_log(NodeId(1), Damage::Bit).is_some());
+        match simulation.start(NodeId(1)) {
+            Err(StartError::Log(_)) => refused += 1,
+            Err(other) => panic!("{other}"),
+            Ok(()) => {
+                elect_leader(&mut simulation);
+                assert_eq!(value(&simulation, NodeId(1), "a"), Some("1".into()), "seed {seed}");
+            }
+        }
+    }
+    assert!(refused > 10, "{refused}");
+}
+
+#[test]
+fn a_server_joins_and_becomes_a_voter() {
+    let mut simulation = simulation(8, 3, spec());
+    elect_leader(&mut simulation);
+    let (n4, client) = (NodeId(4), simulation.client(None));
+    request(&mut simulation, client, put("a", "1"));
+    simulation.add(n4, JoinMode::Joining);
+    simulation.start(n4).unwrap();
+    let changes = [raftlab_core::Change::AddLearner(n4), raftlab_core::Change::Promote(n4)];
+    for change in changes {
+        assert_eq!(request(&mut simulation, client, ClientRequest::Change(change)), ClientResponse::Changed);
+        run_for(&mut simulation, 500 * MS);
+    }
+    let status = simulation.status(n4).unwrap();
+    assert_eq!((status.membership.voters().len(), value(&simulation, n4, "a")), (4, Some("1".into())));
+}
+
+/// Returns settings with this election timeout, for lease reads or `ReadIndex`.
+fn settings(election: Span, has_lease: bool) -> Spec {
+    let lease = Lease { promise: election, drift: Span(election.0 / 10) };
+    let reads = if has_lease { ReadMode::Lease(lease) } else { ReadMode::Index };
+    let timing = Timing::new(Span(50 * MS), election).unwrap();
+    Spec { features: Features { reads, ..spec().features }, timing, ..spec() }
+}
+
+/// Both followers restart, one after the other, with a shorter election timeout. Some time later the leader is
+/// partitioned. The followers must not elect another leader while the old one has a lease.
+///
+/// A short time shows whether the followers keep the promises from before their restart. A long time shows whether
+/// the leader relies on more than they promise now.
+#[test]
+fn a_rolling_restart_with_new_settings_causes_no_stale_read() {
+    let worlds = (0..10).flat_map(|seed| [(seed, true), (seed, false)]);
+    for ((seed, has_lease), later) in
+        worlds.flat_map(|simulation| [(simulation, 200 * MS), (simulation, 2 * SECOND)])
+    {
+        let mut simulation = simulation(seed, 3, settings(Span(3 * SECOND), true));
+        let old = elect_leader(&mut simulation);
+        let (writer, reader) = (simulation.client(None), simulation.client(Some(old)));
+        assert!(matches!(request(&mut simulation, writer, put("a", "1")), ClientResponse::Done(_)));
+        simulation.set_spec(settings(Span(300 * MS), has_lease));
+        let followers: Vec<_> = servers(3).into_iter().filter(|id| *id != old).collect();
+        for follower in &followers {
+            simulation.stop(*follower);
+            simulation.start(*follower).unwrap();
+            run_for(&mut simulation, 200 * MS);
+        }
+        run_for(&mut simulation, later);
+        assert_eq!(leader(&simulation), Some(old), "seed {seed}");
+        let cut = LinkFault { cut: true, ..LinkFault::default() };
+        for follower in &followers {
+            simulation.set_link(old, *follower, cut);
+            simulation.set_link(*follower, old, cut);
+        }
+        simulation.request_with_timeout(writer, put("a", "2"), Span(8 * SECOND));
+        let written = simulation.run(Time(simulation.now().0 + 10 * SECOND)).unwrap().response;
+        assert!(matches!(written, ClientResponse::Done(_)), "seed {seed}: {written:?}");
+        simulation.request_with_timeout(reader, ClientRequest::Get("a".into()), Span(100 * MS));
+        let read = simulation.run(Time(simulation.now().0 + SECOND)).unwrap().response;
+        let message = format!("{old} answered {read:?} (seed {seed}, lease {has_lease}, {later} us later)");
+        assert!(matches!(read, ClientResponse::NotDone(_)), "{message}");
+    }
+}
+
+/// A leader sends the next snapshot chunk when its retry timer fires. Once, every new command restarted that timer,
+/// so a follower received no snapshot as long as clients were active.
+#[test]
+fn a_snapshot_is_sent_while_clients_are_active() {
+    let mut simulation = simulation(9, 3, Spec { snapshot_entries: 50, ..spec() });
+    let first = elect_leader(&mut simulation);
+    let others: Vec<_> = servers(3).into_iter().filter(|id| *id != first).collect();
+    let (next, away) = (others[0], others[1]);
+    // The next leader receives nothing from `away`, but `away` receives its messages.
+    let cut = LinkFault { cut: true, ..LinkFault::default() };
+    simulation.set_link(away, first, cut);
+    simulation.set_link(away, next, cut);
+    let client = simulation.client(None);
+    assert_eq!(request(&mut simulation, client, ClientRequest::Transfer(next)), ClientResponse::Changed);
+    let write = |simulation: &mut Simulation, count: u32| {
+        for at in 0..count {
+            // Commands arrive more often than heartbeats.
+            assert!(matches!(
+                request(simulation, client, put("a", &at.to_string())),
+                ClientResponse::Done(_)
+            ));
+            run_for(simulation, 20 * MS);
+        }
+    };
+    write(&mut simulation, 100);
+    let behind = |simulation: &Simulation| {
+        let commit = |id| simulation.status(id).unwrap().commit.0;
+        commit(next) - commit(away)
+    };
+    simulation.heal();
+    write(&mut simulation, 50);
+    assert!(behind(&simulation) < 3, "{} entries behind", behind(&simulation));
+}

@@ -8,6 +8,8 @@ use std::process::{Command, Output, Stdio};
 use raftlab_checker::catalogue::CHECKS;
 use raftlab_checker::gallery;
 
+use crate::wording::wording;
+
 /// Creates a directory for a test.
 fn scratch(name: &str) -> PathBuf {
     let dir = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
@@ -337,7 +339,7 @@ fn mistyped_names_get_suggestions() {
     }
     let unreachable = check("typos", &["weaken", "match-not-reset-on-election"]);
     assert_eq!(exit(&unreachable), 2);
-    assert!(stderr(&unreachable).contains("five servers"), "{}", stderr(&unreachable));
+    wording(stderr(&unreachable));
 }
 
 #[test]

@@ -3,6 +3,8 @@
 mod command;
 mod readme;
 mod report;
+#[path = "../../../impl/units/tests/wording/mod.rs"]
+mod wording;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

@@ -5,3 +5,5 @@ mod journals;
 mod linearizable;
 #[path = "../../../model/raft/tests/share.rs"]
 mod share;
+#[path = "../../../impl/units/tests/wording/mod.rs"]
+mod wording;

@@ -3,6 +3,8 @@
 use std::fs;
 use std::path::Path;
 
+use crate::wording::wording;
+
 #[test]
 fn changes_in_an_assignment_are_found() {
     let home = Path::new(env!("CARGO_TARGET_TMPDIR")).join("assignment");
@@ -16,7 +18,8 @@ fn changes_in_an_assignment_are_found() {
     let (written, dir) = (home.join("written"), home.join("handed-in"));
     assert_eq!(lab(&written, &[]).0, Some(0));
     let (exit, text) = lab(&written, &[]);
-    assert!(exit == Some(65) && text.contains("already contains a run"), "{text}");
+    assert_eq!(exit, Some(65));
+    wording(&text);
     let page = fs::read_to_string(written.join("index.html")).unwrap();
     assert!(page.contains("<td>A committed entry survives its leader</td><td>Leader Completeness</td>"));
     assert_eq!(page.matches("<section>").count() - 1, page.matches("<pre").count(), "a part has no evidence");

@@ -5,6 +5,8 @@ use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::process::Output;
 
+use crate::wording::wording;
+
 /// Sets the title, clears the screen (C0 and C1), reverses the text, and returns to the start of the line.
 const ESCAPES: &str = "\u{1b}]0;title\u{7}\u{1b}[32m\u{9b}2J\u{202e}\u{2066}\u{8}";
 
@@ -55,7 +57,7 @@ fn only_the_command_line_names_a_program_or_a_path() {
 #[test]
 fn a_mistyped_scenario_gets_a_suggestion() {
     let failure = raftlab_lab::scenario::library::find("dmeo").unwrap_err();
-    assert!(failure.message.contains("did you mean `demo`"));
+    wording(&failure.message);
 }
 
 #[test]

@@ -13,6 +13,8 @@ mod share;
 mod shown;
 mod simulated;
 mod verdicts;
+#[path = "../../../impl/units/tests/wording/mod.rs"]
+mod wording;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

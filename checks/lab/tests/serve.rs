@@ -11,6 +11,8 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
+use crate::wording::wording;
+
 /// A running `raftlab serve`.
 struct Server {
     process: Child,
@@ -135,9 +137,11 @@ fn pages_of_other_sites_are_refused() {
         let ask = |headers| receive(send(server.port, request, headers, "{}"));
         assert_eq!(ask(OWN).0, 200);
         let (status, why) = ask("Host: example.org");
-        assert!(status == 403 && why.contains("unknown host name `example.org`"), "{why}");
+        assert_eq!(status, 403);
+        wording(&why);
         let (status, why) = ask("Host: localhost\r\nOrigin: http://example.org");
-        assert!(status == 403 && why.contains("pages of other sites"), "{why}");
+        assert_eq!(status, 403);
+        wording(&why);
     }
 }
 

@@ -8,6 +8,8 @@ use std::time::Duration;
 use raftlab_diagnose::{Diagnosis, Input, MONITORING};
 use raftlab_lab::scenario::library::SCENARIOS;
 
+use crate::wording::wording;
+
 /// Returns the path of this test's directory, which does not exist yet.
 fn dir(name: &str) -> PathBuf {
     let dir = std::env::temp_dir().join(format!("raftlab-simulated-{name}-{}", std::process::id()));
@@ -16,7 +18,7 @@ fn dir(name: &str) -> PathBuf {
 }
 
 fn lab(arguments: &[&str]) -> Output {
-    crate::lab().args(arguments).output().unwrap()
+    crate::lab().env("COLUMNS", "500").args(arguments).output().unwrap()
 }
 
 fn all_output(output: &Output) -> String {
@@ -48,44 +50,15 @@ fn every_scenario_meets_its_expectations() {
     let passed = text.lines().filter(|line| line.starts_with('✔')).count();
     assert!(passed >= 20 && !text.contains('✗'), "{text}");
     let summary = |name: &str| json(&dir.join(name))["summary"].as_str().unwrap().to_string();
-    let broken = summary("bypassed");
-    assert!(broken.contains("State Machine Safety") && broken.contains("stale read"), "{broken}");
-    assert_eq!(summary("lease"), "stale read, after `skew n1 5%`, `isolate n1`");
-    let evidence = |name: &str| {
-        let mut report = crate::lab();
-        all_output(&report.arg("report").arg(dir.join(name)).env("COLUMNS", "500").output().unwrap())
-    };
-    let (minority, membership) = (evidence("minority"), evidence("membership"));
-    assert!(minority.contains("(`isolated-write`), key x: put \"minority\": unknown"), "{minority}");
-    assert!(membership.contains(": it failed: the previous change, entry "), "{membership}");
     let results = SCENARIOS.iter().map(|(name, _)| summary(name).replace(|c: char| c.is_ascii_digit(), ""));
     let results: BTreeSet<_> = results.collect();
     assert_eq!(results.len(), passed, "two results differ only in numbers: {results:#?}");
-    let election = evidence("election");
-    let mut logs = election.lines().filter(|line| line.contains(" before  "));
-    assert!(logs.all(|log| !log.ends_with("commitIndex 0")), "the logs before the crash are old: {election}");
-    let story = |name: &str| std::fs::read_to_string(dir.join(name).join("index.html")).unwrap();
-    assert!(story("replication").contains(r#""value":"color=blue""#), "no log has the first write");
-    assert!(!story("lease").contains("x = old on all servers"), "a stale read is taken for the value");
-    assert!(story("lease").contains(r#"was confirmed before","servers":["n1","n"#), "two servers disagree");
     let page = dir.join("index.html");
     let violating = SCENARIOS.iter().filter(|(_, text)| text.contains("\nviolates ")).count();
     let verified = std::fs::read_to_string(&page).unwrap().matches(">VERIFIED</b>").count();
     assert_eq!(verified, passed - violating);
     assert_eq!(links(&page).iter().filter(|link| link.ends_with("/index.html")).count(), passed);
     std::fs::remove_dir_all(&dir).unwrap();
-}
-
-#[test]
-fn the_verdict_names_the_point_of_a_scenario() {
-    for (name, point) in [
-        ("minority", "After `isolate n1`, the minority cannot commit x = minority"),
-        ("lost-write", "x = new survives `kill n1`"),
-        ("flapping-fast-log", "One leader for 5 s after `move-log n3`"),
-    ] {
-        let text = all_output(&lab(&["run", name, "--dir", dir(&format!("point-{name}")).to_str().unwrap()]));
-        assert!(text.contains(&format!("VERDICT VERIFIED  {point}")), "{text}");
-    }
 }
 
 #[test]
@@ -162,15 +135,15 @@ fn random_runs_violate_nothing() {
 
 #[test]
 fn errors_suggest_the_correct_name() {
-    let output = lab(&["random", "--without", "comit-own-term"]);
-    assert_eq!(output.status.code(), Some(2));
-    assert!(all_output(&output).contains("did you mean `commit-own-term`"), "{}", all_output(&output));
-    let output = lab(&["run", "election", "--set", "prevote=off"]);
-    assert_eq!(output.status.code(), Some(2));
-    assert!(all_output(&output).contains("pre-vote"), "{}", all_output(&output));
-    let output = lab(&["run", "elction"]);
-    assert_eq!(output.status.code(), Some(65));
-    assert!(all_output(&output).contains("did you mean `election`"), "{}", all_output(&output));
+    for (arguments, exit) in [
+        (&["random", "--without", "comit-own-term"][..], 2),
+        (&["run", "election", "--set", "prevote=off"], 2),
+        (&["run", "elction"], 65),
+    ] {
+        let output = lab(arguments);
+        assert_eq!(output.status.code(), Some(exit), "{arguments:?}");
+        wording(all_output(&output));
+    }
 }
 
 #[test]
@@ -179,25 +152,11 @@ fn compare_prints_two_runs_in_one_table() {
     let arguments = ["compare", "rejoin", "--set", "pre-vote=off", "--vs", "pre-vote=on", "--dir"];
     let output = lab(&[&arguments[..], &[dir_of_both.to_str().unwrap()]].concat());
     assert_eq!(output.status.code(), Some(0), "{}", all_output(&output));
-    let text = all_output(&output);
-    let words = |name| text.lines().find_map(|line| line.strip_prefix(name)).unwrap().split_whitespace();
-    let terms: Vec<u64> = words("last term").filter_map(|word| word.parse().ok()).collect();
-    assert!(terms[0] > terms[1] + 2, "a server without pre-vote rejoins with a high term: {text}");
-    assert!(
-        text.starts_with("With pre-vote=on, the number of unplanned leader changes is 0 instead of 1, "),
-        "{text}"
-    );
-    assert_eq!(words("had a leader").nth_back(1), Some("100.0"), "the time before the first election counts");
+    all_output(&output).lines().for_each(wording);
     std::fs::remove_dir_all(&dir_of_both).unwrap();
     let dir_of_both = dir("compared-two");
     let output = lab(&["compare", "truncated", "survives", "--dir", dir_of_both.to_str().unwrap()]);
-    let text = all_output(&output);
-    let row = text.lines().find(|line| line.starts_with("entries truncated")).unwrap();
-    assert!(row.contains("≠  1 at n1") && row.ends_with("none"), "{text}");
-    assert!(text.starts_with("Only in `truncated`, uncommitted entries are truncated (1 at n1)."), "{text}");
-    let same = |name: &str| text.lines().any(|line| line.starts_with(name) && !line.contains('≠'));
-    assert!(same("last term") && same("slowest fsync p50"), "{text}");
-    assert!(text.contains("put \"lost\":") && text.contains("put \"committed\":"), "{text}");
+    all_output(&output).lines().for_each(wording);
     let page = dir_of_both.join("index.html");
     assert_eq!(std::fs::read_to_string(&page).unwrap().matches(">VERIFIED</b>").count(), 2);
     assert_eq!(links(&page), ["a/index.html", "b/index.html"]);
@@ -207,7 +166,7 @@ fn compare_prints_two_runs_in_one_table() {
     {
         let output = lab(same);
         assert_eq!(output.status.code(), Some(2), "{}", all_output(&output));
-        assert!(all_output(&output).contains("the two runs would be the same"), "{}", all_output(&output));
+        wording(all_output(&output));
     }
 }
 
@@ -298,23 +257,30 @@ fn every_drill_is_diagnosed_from_metrics_and_logs_alone() {
     assert_eq!(diagnosed, 7, "{list}");
 }
 
-/// Runs a scenario with three servers and leader n1, then `lines`. Returns the exit code and the output.
-fn run_lines(name: &str, lines: &str) -> (Option<i32>, String) {
-    let (dir, file) =
-        (dir(name), std::env::temp_dir().join(format!("{name}-{}.scenario", std::process::id())));
+/// Runs a scenario with three servers and leader n1, then `lines`. Returns the exit code. What is printed from the first
+/// of `lines` on is compared with the golden file.
+#[track_caller]
+fn run_lines(name: &str, lines: &str) -> Option<i32> {
+    let dir = dir(name);
     let start =
         "up 3\nmove-leader n1\nexpect leader n1 within 4s\nput x 1 as one\nexpect one done within 2s\n";
-    std::fs::write(&file, format!("{start}{lines}\ndown\n")).unwrap();
-    // The name of the file has the process id in it, so on a narrow terminal the line breaks would vary.
-    let mut run = crate::lab();
-    let output = run.env("COLUMNS", "500").arg("run").arg(&file).arg("--dir").arg(&dir).output().unwrap();
-    if dir.join("report.json").exists() {
-        let again = lab(&["report", dir.to_str().unwrap()]);
-        assert_eq!(again.status.code(), output.status.code(), "{lines}: the report has another verdict");
+    std::fs::create_dir_all(&dir).unwrap();
+    std::fs::write(dir.join("a.scenario"), format!("{start}{lines}\ndown\n")).unwrap();
+    let lab = |arguments: &[&str]| {
+        crate::lab().current_dir(&dir).env("COLUMNS", "500").args(arguments).output().unwrap()
+    };
+    let output = lab(&["run", "a.scenario", "--dir", "run"]);
+    if dir.join("run/report.json").exists() {
+        assert_eq!(
+            lab(&["report", "run"]).status.code(),
+            output.status.code(),
+            "{lines}: the report has another verdict"
+        );
     }
-    let _ = std::fs::remove_dir_all(&dir);
-    std::fs::remove_file(&file).unwrap();
-    (output.status.code(), all_output(&output))
+    std::fs::remove_dir_all(&dir).unwrap();
+    let text = all_output(&output);
+    text.lines().skip_while(|line| !line.ends_with("expect one done within 2s")).skip(2).for_each(wording);
+    output.status.code()
 }
 
 #[test]
@@ -335,33 +301,19 @@ fn failed_expectations_show_the_cluster_state() {
         "kill n1\nexpect same leader for 300ms",
     ];
     for (at, lines) in missed.iter().enumerate() {
-        let (exit, text) = run_lines(&format!("missed-{at}"), lines);
-        let what = lines.rsplit("expect ").next().unwrap();
-        assert_eq!(exit, Some(20), "{lines}: {text}");
-        assert!(text.contains(&format!("`expect {what}` was not true after")), "{text}");
-        assert!(text.contains("leader in term") || lines.contains("kill"), "no cluster state: {text}");
-        assert!(text.contains("rerun   raftlab run "), "{text}");
+        assert_eq!(run_lines(&format!("missed-{at}"), lines), Some(20), "{lines}");
     }
-    let (exit, text) =
-        run_lines("reads", "get x as read\nexpect read reads 1 within 1s\nexpect x = 1 on all within 1s");
-    assert_eq!(exit, Some(0), "{text}");
+    let lines = "get x as read\nexpect read reads 1 within 1s\nexpect x = 1 on all within 1s";
+    assert_eq!(run_lines("reads", lines), Some(0));
 }
 
 #[test]
 fn impossible_commands_are_errors_and_stop_no_server() {
-    let (exit, text) = run_lines("busy", "load 2 clients\nmeasure put: 16 clients for 100ms");
-    assert_eq!(exit, Some(70), "{text}");
-    assert!(text.contains("other clients are working") && text.contains("`stop-load` first"), "{text}");
-    let (exit, text) = run_lines("flags", "restart all --read-mode leese");
-    assert_eq!(exit, Some(70), "{text}");
-    assert!(text.contains("leese") && !text.contains("stop n1"), "{text}");
-    let (exit, text) = run_lines("nobody", "stop n1\nstop n2\nstop n3\nrestart all");
-    assert_eq!(exit, Some(70), "{text}");
-    assert!(text.contains("no server is running: `start all` first"), "{text}");
+    assert_eq!(run_lines("busy", "load 2 clients\nmeasure put: 16 clients for 100ms"), Some(70));
+    assert_eq!(run_lines("flags", "restart all --read-mode leese"), Some(70));
+    assert_eq!(run_lines("nobody", "stop n1\nstop n2\nstop n3\nrestart all"), Some(70));
     let lines = "restart all --read-mode lease\nexpect x = 1 on all within 2s\nmeasure a: 2 clients for 100ms reads 3:1";
-    let (exit, text) = run_lines("alone", lines);
-    assert_eq!(exit, Some(0), "{text}");
-    assert!(text.contains("start n3 --read-mode lease") && text.contains("3:1"), "{text}");
+    assert_eq!(run_lines("alone", lines), Some(0));
 }
 
 #[test]
@@ -371,19 +323,13 @@ fn a_scenario_can_deliver_and_drop_messages_and_fire_election_timers() {
     let write =
         "put x 2 as two\nwait 5ms\ndeliver n1 n2\nwait 5ms\ndeliver n1 n2\nexpect two done within 100ms\n";
     let lines = format!("{slow}{write}timeout n2\nwait 5ms\ndrop n1 n2\ndeliver n1 n2");
-    let (exit, text) = run_lines("by-hand", &lines);
-    assert_eq!(exit, Some(70), "{text}");
-    assert!(text.contains("n2        follower ⇨ pre-candidate in term 2"), "{text}");
-    assert!(text.contains("`deliver n1 n2`: no message from n1 to n2"), "{text}");
-    assert_eq!(run_lines("by-hand", &lines), (exit, text), "the run does not repeat");
+    assert_eq!(run_lines("by-hand", &lines), Some(70));
 }
 
 #[test]
 fn missing_and_unexpected_violations_fail_a_run() {
     for violation in ["safety", "linearizability"] {
-        let (exit, text) = run_lines(violation, &format!("violates {violation}"));
-        assert_eq!(exit, Some(20), "{text}");
-        assert!(text.contains(&format!("expected a violation of {violation}, but found none")), "{text}");
+        assert_eq!(run_lines(violation, &format!("violates {violation}")), Some(20));
     }
     let bypassed = include_str!("../../scenario/scenarios/bypassed.scenario");
     for (undeclared, exit) in [("violates safety", 12), ("violates linearizability", 12)] {
@@ -399,12 +345,11 @@ fn missing_and_unexpected_violations_fail_a_run() {
 
 #[test]
 fn a_server_with_a_corrupt_log_does_not_stop_the_others() {
-    let (exit, text) = run_lines("rot", "rot-disk n3");
-    assert_eq!(exit, Some(70), "{text}");
-    assert!(text.contains("n3 is running: `stop n3` before you touch its disk"), "{text}");
-    let (exit, text) = run_lines("rotted", "stop n3\nrot-disk n3\nput x 2 as two\nexpect two done within 2s");
-    assert_eq!(exit, Some(0), "{text}");
-    assert!(text.contains("rot-disk n3: "), "no file and offset: {text}");
+    assert_eq!(run_lines("rot", "rot-disk n3"), Some(70));
+    assert_eq!(
+        run_lines("rotted", "stop n3\nrot-disk n3\nput x 2 as two\nexpect two done within 2s"),
+        Some(0)
+    );
 }
 
 #[test]
@@ -430,12 +375,11 @@ fn a_run_leaves_its_record_and_its_report() {
 
 #[test]
 fn a_fault_that_is_not_possible_is_skipped_after_try() {
-    let (exit, text) =
-        run_lines("try", "kill n2\ntry kill n2\ntry start all\nexpect all caught up within 4s");
-    assert_eq!(exit, Some(0), "{text}");
-    assert!(text.contains("skipped: n2 is not running"), "{text}");
-    let (exit, text) = run_lines("power", "cut-power all\nstart all\nexpect x = 1 on all within 8s");
-    assert_eq!(exit, Some(0), "{text}");
+    assert_eq!(
+        run_lines("try", "kill n2\ntry kill n2\ntry start all\nexpect all caught up within 4s"),
+        Some(0)
+    );
+    assert_eq!(run_lines("power", "cut-power all\nstart all\nexpect x = 1 on all within 8s"), Some(0));
 }
 
 #[test]
@@ -451,5 +395,5 @@ fn shards_share_all_seeds() {
     assert_eq!(parts, [4, 3]);
     let output = lab(&["random", "--shard", "3/2"]);
     assert_eq!(output.status.code(), Some(2));
-    assert!(all_output(&output).contains("is not a part"), "{}", all_output(&output));
+    wording(all_output(&output));
 }

@@ -5,3 +5,5 @@ mod fuzz;
 mod language;
 mod library;
 mod plan;
+#[path = "../../../impl/units/tests/wording/mod.rs"]
+mod wording;

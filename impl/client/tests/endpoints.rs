@@ -2,6 +2,8 @@
 
 use raftlab_client::client::{EndpointError, endpoints};
 
+use crate::wording::wording;
+
 #[test]
 fn endpoints_may_have_a_scheme_and_duplicates_are_removed() {
     let read = endpoints("127.0.0.1:9001, http://127.0.0.1:9002/,127.0.0.1:9001").unwrap();
@@ -12,7 +14,7 @@ fn endpoints_may_have_a_scheme_and_duplicates_are_removed() {
 fn invalid_endpoints_are_refused_with_a_reason() {
     assert_eq!(endpoints(" , "), Err(EndpointError::Empty));
     let message = |text: &str| endpoints(text).unwrap_err().to_string();
-    assert!(message("127.0.0.1").starts_with("invalid endpoint `127.0.0.1`"));
-    assert!(message("https://127.0.0.1:9001").contains("do not support TLS"));
-    assert!(message("127.0.0.1:0").contains("the port must not be 0"));
+    wording(message("127.0.0.1"));
+    wording(message("https://127.0.0.1:9001"));
+    wording(message("127.0.0.1:0"));
 }

@@ -9,6 +9,8 @@ use raftlab_core::{Entry, Index, LogId, NodeId, Payload, Request, Sequence, Sess
 use raftlab_node::kv::{Applied, Bytes, Command, MemberChange, Operation, Response, RestoreError, Store};
 use raftlab_node::peers::{Address, Peers};
 
+use crate::wording::wording;
+
 const SESSIONS: NonZeroUsize = NonZeroUsize::new(2).unwrap();
 
 fn store() -> Store {
@@ -205,7 +207,7 @@ fn an_unknown_snapshot_format_is_reported() {
     let mut bytes = store().snapshot();
     bytes[0] = 9;
     let error = Store::restore(&bytes).unwrap_err();
-    assert!(error.to_string().starts_with("the snapshot has format 9"), "{error}");
+    wording(&error);
 }
 
 /// A new leader may keep the first entry of a membership change, and replace the second. The client is told that its

@@ -16,3 +16,5 @@ mod timers;
 mod traffic;
 mod wal;
 mod wire;
+#[path = "../../units/tests/wording/mod.rs"]
+mod wording;

@@ -3,6 +3,8 @@
 use raftlab_core::{Span, Time, Timer};
 use raftlab_node::timers::{Timers, Timing, TimingError};
 
+use crate::wording::wording;
+
 const MS: u64 = 1000;
 
 fn timing() -> Timing {
@@ -52,7 +54,7 @@ fn contact_lasts_as_long_as_the_promise_and_fires_before_a_later_election() {
 #[test]
 fn an_invalid_timing_is_rejected() {
     let refused = Timing::new(Span(100 * MS), Span(100 * MS)).unwrap_err();
-    assert!(refused.to_string().contains("longer than the heartbeat interval (100 ms)"), "{refused}");
+    wording(&refused);
     assert_eq!(Timing::new(Span(0), Span(1)), Err(TimingError::Zero));
     assert!(Timing::new(Span(60), Span(100)).unwrap().is_tight());
     assert!(!timing().is_tight());

@@ -10,6 +10,8 @@ use raftlab_core::{
 use raftlab_node::disk::{Directory, Disk, Fault, MemoryDisk};
 use raftlab_node::wal::{Identity, OpenError, Opened, Wal};
 
+use crate::wording::wording;
+
 const IDENTITY: Identity = Identity { cluster: 0x5eed, server: NodeId(1) };
 
 /// Segment size. A few batches fill a segment.
@@ -325,10 +327,8 @@ fn a_full_disk_stops_the_log_until_there_is_space() {
     let mut wal = open(&disk).unwrap().wal;
     disk.inject_fault(1, Fault::Full);
     let error = wal.write(&[vote(1)]).unwrap_err();
-    assert!(
-        error.is_full && error.to_string().starts_with("writing to log-0000000000000001 at byte"),
-        "{error}"
-    );
+    assert!(error.is_full);
+    wording(&error);
 }
 
 #[test]
@@ -417,7 +417,7 @@ fn a_directory_with_other_files_is_refused() {
     let disk = MemoryDisk::default();
     disk.create("photos").unwrap();
     let error = open(&disk).map(|opened| opened.durable).unwrap_err();
-    assert!(error.to_string().contains("contains `photos`, but no log"), "{error}");
+    wording(&error);
 }
 
 #[test]
@@ -437,7 +437,7 @@ fn a_directory_is_locked_by_one_process() {
     let path = std::env::temp_dir().join(format!("raftlab-wal-{}", std::process::id()));
     let directory = Directory::open(&path).unwrap();
     let second = Directory::open(&path).unwrap_err();
-    assert!(second.to_string().contains("is in use by another process"), "{second}");
+    wording(&second);
     let mut wal = Wal::open(directory, IDENTITY, SEGMENT_BYTES).unwrap().wal;
     for batch in workload() {
         wal.write(&batch).unwrap();

@@ -17,6 +17,8 @@ use raftlab_node::wire::{
 };
 use strum::VariantArray;
 
+use crate::wording::wording;
+
 const CLUSTER: u128 = 0xfeed;
 const N1: NodeId = NodeId(1);
 const N2: NodeId = NodeId(2);
@@ -358,11 +360,11 @@ fn a_key_file_must_be_private() {
     assert_eq!(format!("{:?}", write(&digits, 0o600).unwrap()), "Key(..)");
     assert!(write(&format!("{digits}\n"), 0o400).is_ok());
     let exposed = write(&digits, 0o640).unwrap_err().to_string();
-    assert!(exposed.contains("(mode 640): change its mode to 600"), "{exposed}");
-    assert!(write(&digits[1..], 0o600).unwrap_err().to_string().contains("64 hexadecimal digits"));
+    wording(&exposed);
+    wording(write(&digits[1..], 0o600).unwrap_err());
     std::fs::remove_file(&path).unwrap();
     let missing = Key::read(&path).unwrap_err().to_string();
-    assert!(missing.contains("create one with `(umask 077; mkdir -p"), "{missing}");
+    wording(&missing);
 }
 
 #[test]

@@ -4,6 +4,8 @@ use clap::Parser;
 use raftlab_core::{Lease, ReadMode, Span};
 use raftlab_server::program::{Flags, cluster_id};
 
+use crate::wording::wording;
+
 fn parse(more: &str) -> Result<Flags, clap::Error> {
     let always = "node --name n1 --data-dir d --listen-peer 127.0.0.1:7001 --listen-http 127.0.0.1:9001";
     Flags::try_parse_from(always.split(' ').chain(more.split(' ')))
@@ -21,15 +23,13 @@ fn refused(more: &str) -> String {
 fn contradictory_flags_are_refused_with_a_reason() {
     let alone = "--initial-cluster n1=127.0.0.1:7001";
     assert!(flags(alone).options().is_ok());
-    assert!(
-        refused("--initial-cluster n2=127.0.0.1:7001").starts_with("--name n1 is not in --initial-cluster")
-    );
-    assert!(refused("--initial-cluster n1=127.0.0.1:7002").contains("use the same address for both"));
+    wording(refused("--initial-cluster n2=127.0.0.1:7001"));
+    wording(refused("--initial-cluster n1=127.0.0.1:7002"));
     let short = refused(&format!("{alone} --election-timeout 50ms"));
-    assert!(short.starts_with("the election timeout (50 ms) must be longer"), "{short}");
+    wording(&short);
     let drift = |drift: &str| parse(&format!("{alone} --max-clock-drift {drift}")).map(drop);
     assert!(drift("10%").is_ok());
-    assert!(drift("110%").unwrap_err().to_string().contains("110% is out of range"));
+    wording(drift("110%").unwrap_err());
     assert!(drift("10").is_err());
 }
 

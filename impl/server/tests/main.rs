@@ -10,6 +10,8 @@ mod process;
 mod program;
 mod refusals;
 mod support;
+#[path = "../../units/tests/wording/mod.rs"]
+mod wording;
 
 use std::process::Command;
 

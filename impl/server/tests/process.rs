@@ -17,6 +17,8 @@ use raftlab_node::timers::Timing;
 use raftlab_node::wire::{Key, KeyError, Limits};
 use raftlab_server::process::{Handle, Options, Process, StartError};
 
+use crate::wording::wording;
+
 /// Cluster in its own directory, which is removed with it.
 struct Cluster {
     dir: PathBuf,
@@ -184,9 +186,9 @@ fn a_failed_start_reports_the_reason() {
     let start = |options| Process::start(options).map(drop).unwrap_err();
     let process = Process::start(options(1, &peers, &dir, DiskIo::Parallel, 1)).unwrap();
     let taken = start(options(1, &peers, &dir, DiskIo::Parallel, 2)).to_string();
-    assert!(taken.contains("is in use by another process"), "{taken}");
+    wording(&taken);
     let elsewhere = start(options(1, &peers, &dir.join("other"), DiskIo::Parallel, 2)).to_string();
-    assert!(elsewhere.starts_with("cannot listen on 127.0.0.1:"), "{elsewhere}");
+    wording(&elsewhere);
     let everywhere = Address { peer: "0.0.0.0:7001".parse().unwrap(), http: None };
     let open = Options { address: everywhere, ..options(1, &peers, &dir.join("new"), DiskIo::Parallel, 2) };
     assert!(
@@ -221,7 +223,7 @@ fn incarnations_grow_even_if_the_clock_goes_back() {
     assert_eq!(next(), u64::MAX / 2 + 1);
     assert_eq!(next(), u64::MAX / 2 + 2);
     std::fs::write(&file, "x").unwrap();
-    assert!(start().map(drop).unwrap_err().to_string().contains("delete the file"));
+    wording(start().map(drop).unwrap_err());
     std::fs::remove_file(&file).unwrap();
     assert!(next() > first, "without the file, the clock gives the number");
     std::fs::remove_dir_all(dir).unwrap();

@@ -5,6 +5,7 @@ use std::process::Command;
 use serde_json::{Value, json};
 
 use crate::support::{Cluster, free_tcp, free_udp, fresh_dir, node, run_to_end, wait_for, write_secret};
+use crate::wording::wording;
 
 /// Returns a command with valid flags for a cluster of one server.
 fn single_server(dir: &std::path::Path) -> Command {
@@ -18,27 +19,28 @@ fn single_server(dir: &std::path::Path) -> Command {
     command
 }
 
+/// Returns the error with which the output of a server ends.
+fn error(output: &str) -> &str {
+    output.rsplit_once("error: ").map_or(output, |(_, error)| error)
+}
+
 #[test]
 fn invalid_flags_and_files_are_reported_with_an_exit_code() {
     let dir = fresh_dir("refused");
-    let check_refused = |more: &[&str], exit: i32, message: &str| {
+    let check_refused = |more: &[&str], exit: i32| {
         let (code, stderr) = run_to_end(single_server(&dir).args(more));
         assert_eq!(code, Some(exit), "{more:?}: {stderr}");
-        assert!(stderr.contains(message), "{more:?}: {stderr}");
+        wording(error(&stderr));
     };
-    check_refused(
-        &["--election-timeout", "50ms"],
-        2,
-        "the election timeout (50 ms) must be longer than the heartbeat",
-    );
-    check_refused(&["--max-clock-drift", "110%"], 2, "the drift must be 0% to 100%");
-    check_refused(&["--electoin-timeout", "1s"], 2, "--election-timeout");
+    check_refused(&["--election-timeout", "50ms"], 2);
+    check_refused(&["--max-clock-drift", "110%"], 2);
+    check_refused(&["--electoin-timeout", "1s"], 2);
     let key = dir.join("key");
     let key_flag = ["--cluster-key-file", key.to_str().unwrap()];
     write_secret(&key, &"5e".repeat(32), 0o644);
-    check_refused(&key_flag, 65, "other users can access the key file");
+    check_refused(&key_flag, 65);
     write_secret(&key, "short", 0o600);
-    check_refused(&key_flag, 65, "64 hexadecimal digits");
+    check_refused(&key_flag, 65);
 
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let http = taken.local_addr().unwrap().to_string();
@@ -63,14 +65,12 @@ fn invalid_flags_and_files_are_reported_with_an_exit_code() {
     let cluster = format!("n1={peer}");
     let (code, stderr) = command("n1", &peer, &http, &cluster);
     assert_eq!(code, Some(74), "{stderr}");
-    assert!(
-        stderr.contains(&format!("cannot listen for clients on {http}: Address already in use")),
-        "{stderr}"
-    );
+    wording(error(&stderr));
     let (code, stderr) = command("n2", &peer, &http, &cluster);
     assert_eq!(code, Some(74), "the port is checked first: {stderr}");
     let (code, stderr) = command("n2", &peer, &free_tcp().to_string(), &cluster);
-    assert_eq!((code, stderr.contains("--name n2 is not in --initial-cluster")), (Some(2), true), "{stderr}");
+    assert_eq!(code, Some(2), "{stderr}");
+    wording(error(&stderr));
     let taken = std::net::UdpSocket::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
     let holder = std::net::UdpSocket::bind(taken).unwrap();
     let (code, stderr) = command(
@@ -79,12 +79,13 @@ fn invalid_flags_and_files_are_reported_with_an_exit_code() {
         &free_tcp().to_string(),
         &format!("n1={}", holder.local_addr().unwrap()),
     );
-    assert_eq!((code, stderr.contains("Address already in use")), (Some(74), true), "{stderr}");
+    assert_eq!(code, Some(74), "{stderr}");
+    wording(error(&stderr));
     let missing = dir.join("missing");
     let everywhere = ["--listen-peer", "0.0.0.0:7001", "--initial-cluster", "n1=0.0.0.0:7001"];
     let exposed = [&everywhere[..], &["--cluster-key-file", missing.to_str().unwrap()]].concat();
-    check_refused(&exposed, 74, "missing does not exist. If the cluster has a key, copy it");
-    check_refused(&["--listen-http", "0.0.0.0:9001"], 2, "or accept the risk with --insecure");
+    check_refused(&exposed, 74);
+    check_refused(&["--listen-http", "0.0.0.0:9001"], 2);
     std::fs::remove_dir_all(dir).unwrap();
 }
 
@@ -94,7 +95,7 @@ fn a_directory_of_another_server_is_refused() {
     cluster.request("/v1/kv", r#"{"op":"put","key":"k","value":"v"}"#);
     let (code, stderr) = run_to_end(cluster.command(0).args(["--listen-http", &free_tcp().to_string()]));
     assert_eq!(code, Some(74), "{stderr}");
-    assert!(stderr.contains("is in use by another process"), "{stderr}");
+    wording(error(&stderr));
     assert_eq!(cluster.terminate(0), Some(0));
     assert_eq!(cluster.terminate(1), Some(0));
 
@@ -105,17 +106,21 @@ fn a_directory_of_another_server_is_refused() {
     };
     let (code, stderr) =
         start_with(&cluster, &|command| _ = command.args(["--initial-cluster-token", "other"]));
-    assert_eq!((code, stderr.contains("give each server its own directory")), (Some(65), true), "{stderr}");
+    assert_eq!(code, Some(65), "{stderr}");
+    wording(error(&stderr));
     let (code, stderr) = start_with(&cluster, &|command| {
         command.arg("--wal-dir").arg(cluster.data_dir(1).join("log"));
     });
-    assert_eq!((code, stderr.contains("belongs to n2 in cluster")), (Some(65), true), "{stderr}");
+    assert_eq!(code, Some(65), "{stderr}");
+    wording(error(&stderr));
     let edited = format!("n1={},n2={}", cluster.peers[0], cluster.peers[1]);
     let (code, stderr) = start_with(&cluster, &|command| _ = command.args(["--initial-cluster", &edited]));
-    assert_eq!((code, stderr.contains("at the first start it named")), (Some(65), true), "{stderr}");
+    assert_eq!(code, Some(65), "{stderr}");
+    wording(error(&stderr));
     std::fs::write(cluster.dir.join("file"), "").unwrap();
     let (code, stderr) = start_with(&cluster, &|command| _ = command.arg("--wal-dir").arg(&cluster.dir));
-    assert_eq!((code, stderr.contains("use an empty directory")), (Some(65), true), "{stderr}");
+    assert_eq!(code, Some(65), "{stderr}");
+    wording(error(&stderr));
 }
 
 #[test]
@@ -128,8 +133,8 @@ fn a_server_that_lost_its_log_does_not_start_with_a_new_one() {
     std::fs::rename(&log, cluster.dir.join("elsewhere")).unwrap();
     let (code, stderr) = run_to_end(&mut cluster.command(0));
     assert_eq!(code, Some(65), "{stderr}");
-    assert!(stderr.contains("shows that n1 has run before"), "{stderr}");
-    assert!(stderr.contains("raftlab client member remove n1"), "{stderr}");
+    wording(error(&stderr));
+
     std::fs::remove_dir_all(&log).unwrap();
     std::fs::rename(cluster.dir.join("elsewhere"), &log).unwrap();
     cluster.start_one(0);
@@ -161,7 +166,7 @@ fn a_cluster_serves_clients_while_leaders_are_killed() {
     let put = json!({"op": "put", "key": "count", "value": "185", "session": session}).to_string();
     let refused = cluster.post(cluster.wait_for_leader(), "/v1/kv", &put).unwrap();
     assert_eq!(refused.status, 400, "{}", refused.body);
-    assert!(refused.body.contains("may have 64 unanswered commands"), "{}", refused.body);
+    wording(&refused.body);
     let swap = |expected: &str, value: &str| {
         cluster.request(
             "/v1/kv",
@@ -294,7 +299,8 @@ fn faults_are_injected_counted_and_healed() {
         wait_for(fault, || (fired(&cluster, next, fault) > 0).then_some(()));
     }
     let refused = cluster.post(next, "/v1/chaos", r#"{"fault":"link","peer":"n9","cut":true}"#).unwrap();
-    assert_eq!((refused.status, refused.body.contains("no link to n9")), (400, true), "{}", refused.body);
+    assert_eq!(refused.status, 400, "{}", refused.body);
+    wording(&refused.body);
     inject(&cluster, next, r#"{"fault":"heal"}"#);
     cluster.request("/v1/kv", r#"{"op":"put","key":"k","value":"well"}"#);
 }
@@ -322,17 +328,14 @@ fn sigterm_stops_a_server_that_is_paused_or_has_a_stalled_disk() {
     }
     let put = r#"{"op":"put","key":"k","value":"v","timeout_ms":60001}"#;
     let answer = cluster.post(leader, "/v1/kv", put).unwrap();
-    assert_eq!((answer.status, answer.body.contains("at most 60000")), (400, true), "{}", answer.body);
+    assert_eq!(answer.status, 400, "{}", answer.body);
+    wording(&answer.body);
 
     let follower = (leader + 1) % 3;
     let pause = json!({"fault": "pause", "ms": day}).to_string();
     assert_eq!(cluster.post(follower, "/v1/chaos", &pause).unwrap().status, 200);
     assert_eq!(cluster.terminate(follower), Some(74));
-    assert!(
-        cluster.log(follower).contains("error: the server did not stop within 3 s"),
-        "{}",
-        cluster.log(follower)
-    );
+    wording(error(&cluster.log(follower)));
 
     // With inline disk I/O, the core thread hangs in the write, and cannot handle the request to stop.
     assert_eq!(cluster.post(leader, "/v1/chaos", r#"{"fault":"disk","stall":true}"#).unwrap().status, 200);
@@ -421,7 +424,8 @@ fn a_server_stops_on_a_full_disk_and_restarts_when_there_is_space() {
     let exit = cluster.wait_for_end(follower);
     let log = cluster.log(follower);
     assert_eq!(exit, Some(74), "{log}");
-    assert!(log.contains("error: the disk is full"), "{log}");
+    // Which write finds the disk full depends on timing.
+    wording(error(&log).split(':').next().unwrap());
     disk.grow();
     cluster.start_with(follower, &mut command);
     let applied = |server: usize| cluster.status(server)?["applied"].as_u64();

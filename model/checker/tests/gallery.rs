@@ -8,6 +8,8 @@ use raftlab_checker::trace::Trace;
 use raftlab_core::Rule;
 use raftlab_model::{HostBug, Property, Weakening};
 
+use crate::wording::wording;
+
 fn directory() -> PathBuf {
     crate::repository().join("counterexamples")
 }
@@ -43,7 +45,7 @@ fn a_fact_with_a_non_ascii_key_is_rejected() {
     let odd = text.replacen("\nfound     ", "\nfoün\u{fffd}  ", 1);
     assert_ne!(odd, text);
     let error = Trace::parse(&odd).unwrap_err();
-    assert!(error.reason.contains("is not a fact"), "{error}");
+    wording(&error.reason);
 }
 
 #[test]

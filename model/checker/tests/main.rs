@@ -9,6 +9,8 @@ mod render;
 #[path = "../../raft/tests/share.rs"]
 mod share;
 mod shrink;
+#[path = "../../../impl/units/tests/wording/mod.rs"]
+mod wording;
 
 use std::path::{Path, PathBuf};
 

@@ -8,3 +8,5 @@ mod share;
 mod space;
 mod stories;
 mod symmetry;
+#[path = "../../../impl/units/tests/wording/mod.rs"]
+mod wording;

@@ -10,6 +10,7 @@ use raftlab_node::journal::{Reader, Record, named};
 
 use super::manual_cluster::ManualCluster;
 use super::world::{DIVERGED, REFUSED, VACUOUS, VERIFIED, VIOLATED, findings, grade, put, scratch, validate};
+use crate::wording::wording;
 
 type Journals = BTreeMap<NodeId, Vec<Vec<Record>>>;
 
@@ -131,7 +132,7 @@ fn an_incomplete_journal_in_memory_is_refused() {
     journals.get_mut(&NodeId(1)).unwrap()[1].remove(0);
     let report = replay(journals.clone(), &Options::default());
     assert_eq!(grade(&report), REFUSED);
-    assert!(findings(&report).contains("n1-2.journal does not begin with a startup record"));
+    wording(findings(&report));
     journals.remove(&NodeId(1));
     assert_eq!(grade(&replay(journals, &Options::default())), REFUSED);
     assert_eq!(

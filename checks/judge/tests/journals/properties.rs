@@ -10,6 +10,8 @@ use raftlab_judge::journals::server::Server;
 use raftlab_model::{AppliedHistory, Check, Property};
 use raftlab_node::journal::{CoreConfig, CoreStart, StepDigest};
 
+use crate::wording::wording;
+
 #[test]
 fn every_listed_moment_is_that_of_a_property() {
     for (name, _) in MOMENTS {
@@ -49,7 +51,7 @@ fn a_leader_that_truncates_its_log_is_found() {
         violations.iter().map(|violated| violated.property).collect::<Vec<_>>(),
         ["Leader Append-Only"]
     );
-    assert!(violations[0].why.contains("its log changed from [1@1 2@1=a] to [1@1]"), "{}", violations[0].why);
+    wording(&violations[0].why);
 }
 
 #[derive(Debug)]

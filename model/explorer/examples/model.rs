@@ -1,6 +1,6 @@
 //! Explores a plain stateright model. `explore(&model).run()` replaces `model.checker().spawn_bfs().join()`.
 //!
-//! `cargo run --release -p raftlab-explorer --example model`
+//! `cargo run --release -p raftlab-explorer --features examples --example model`
 
 #[allow(dead_code, reason = "the tests use the rest")]
 #[path = "../tests/protocols/mod.rs"]

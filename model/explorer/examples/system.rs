@@ -1,7 +1,7 @@
 //! Implements [`System`] to describe a model in more detail: what its properties read, how often something may
 //! happen, and which actors are interchangeable. Each of these makes the exploration smaller or faster.
 //!
-//! `cargo run --release -p raftlab-explorer --example system`
+//! `cargo run --release -p raftlab-explorer --features examples --example system`
 
 #[allow(dead_code, reason = "the tests use the rest")]
 #[path = "../tests/protocols/mod.rs"]

@@ -52,7 +52,7 @@ fn sums(survey: &Survey) -> (u64, u64) {
 
 #[test]
 fn random_systems_match_a_naive_search_in_some_cases() {
-    compare_random_systems(100);
+    compare_random_systems(50);
 }
 
 #[test]

@@ -179,7 +179,7 @@ fn peak() -> Option<usize> {
 }
 
 /// Must run alone, because it measures the whole process:
-/// `cargo test -p raftlab-explorer --test main reported_memory -- --ignored`.
+/// `cargo test -p raftlab-explorer-tests reported_memory -- --ignored`.
 #[test]
 #[ignore = "must run alone"]
 #[expect(clippy::cast_precision_loss, reason = "a ratio to print")]

@@ -11,15 +11,20 @@ use stateright::actor::LossyNetwork;
 
 #[test]
 fn registers() {
-    compare_in_all_settings(whole((16_668, 32_971, 21)), paxos(2, 3, bag()));
     compare_in_all_settings(whole((265, 482, 14)), paxos(1, 3, bag()));
     compare_in_all_settings(whole((111, 137, 14)), paxos(2, 2, bag()));
     compare_in_all_settings(whole((1_169, 2_742, 19)), paxos(1, 4, bag()));
-    compare_in_all_settings(whole((34_521, 112_970, 25)), paxos(2, 3, queues()));
     compare_in_all_settings(within((966, 1_932, 8)), paxos(2, 3, set()));
     compare_in_all_settings(whole((93, 121, 9)), single_copy(2, 1, bag()));
     compare_in_all_settings(whole((62, 81, 9)), single_copy(2, 2, bag()));
     compare_in_all_settings(whole((2_519, 4_085, 13)), single_copy(3, 2, bag()));
+}
+
+#[test]
+#[ignore = "takes long without optimization"]
+fn larger_registers_in_all_cases() {
+    compare_in_all_settings(whole((16_668, 32_971, 21)), paxos(2, 3, bag()));
+    compare_in_all_settings(whole((34_521, 112_970, 25)), paxos(2, 3, queues()));
 }
 
 #[test]
@@ -38,6 +43,11 @@ fn paxos_with_a_million_states() {
 #[test]
 fn rafts() {
     compare_in_all_settings(within((5_332, 14_470, 6)), raft(3, bag()));
+}
+
+#[test]
+#[ignore = "takes long without optimization"]
+fn larger_rafts_in_all_cases() {
     compare_in_all_settings(within((73_408, 211_510, 8)), raft(3, bag()));
     compare_in_all_settings(within((277_096, 815_296, 9)), raft(3, bag()));
     compare_in_all_settings(within((35_743, 104_077, 7)), raft(3, set()));

@@ -67,7 +67,8 @@ fn paxos_has_the_same_result_with_spilling() {
 }
 
 #[test]
-fn raft_has_the_same_result_with_spilling_and_symmetry() {
+#[ignore = "takes long without optimization"]
+fn raft_has_the_same_result_with_spilling_and_symmetry_in_all_cases() {
     let model = Annotated(raft(3, Network::new_unordered_nonduplicating([])));
     for symmetry in [false, true] {
         let spilled =

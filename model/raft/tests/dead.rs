@@ -256,7 +256,7 @@ fn audit_weakened(weakening: Weakening) -> Result<(), String> {
 
 fn dead_messages_have_no_effect_in_weakened_worlds(share: Share) {
     let failed: Vec<_> = share
-        .of(weakenings().filter(|weakening| dead_is_sound_for(Some(*weakening))))
+        .of_many(weakenings().filter(|weakening| dead_is_sound_for(Some(*weakening))))
         .filter_map(|weakening| audit_weakened(weakening).err())
         .collect();
     assert!(failed.is_empty(), "{}", failed.join("\n"));

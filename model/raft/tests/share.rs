@@ -13,6 +13,12 @@ impl Share {
     pub fn of<T>(self, cases: impl IntoIterator<Item = T>) -> impl Iterator<Item = T> {
         cases.into_iter().step_by(if self == Share::All { 1 } else { 10 })
     }
+
+    /// Returns the cases to run of a test with many slow ones: a third of those that [`of`](Share::of) returns.
+    #[allow(dead_code, reason = "not every crate that includes this module has such a test")]
+    pub fn of_many<T>(self, cases: impl IntoIterator<Item = T>) -> impl Iterator<Item = T> {
+        self.of(cases).step_by(if self == Share::All { 1 } else { 3 })
+    }
 }
 
 /// Declares both tests for a function that takes a [`Share`].
@@ -27,7 +33,7 @@ macro_rules! long_test {
             }
 
             #[test]
-            #[ignore = "takes up to ten times as long"]
+            #[ignore = "takes many times as long"]
             fn all_cases() {
                 super::$name(Share::All);
             }

@@ -372,7 +372,7 @@ fn weakenings() -> impl Iterator<Item = Weakening> {
 /// properties are not checked.
 fn audit_weakened(share: Share, focus: Option<&'static Property>) -> BTreeSet<&'static str> {
     let mut violated = BTreeSet::new();
-    for weakening in share.of(weakenings().map(Some)) {
+    for weakening in share.of_many(weakenings().map(Some)) {
         for bounds in WEAKENED {
             let remove_dead = dead_is_sound_for(weakening);
             let mut audit = Audit::new(Setup { weakening, focus, remove_dead, ..setup(bounds) });

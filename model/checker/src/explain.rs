@@ -1,6 +1,7 @@
 //! Steps of a server in plain words: what happens ([`describe`]), and why ([`explain`]).
 //!
-//! The server can be one of the model, or a real one that runs the same core.
+//! The server can be one of the model, or a real one that runs the same core. A real server links no checker, so its own
+//! log has only a short reason for each change of its role, the `RoleReason` of `raftlab-node`.
 
 use raftlab_core::{Answer, AppendResult, Body, Change, Index, LogId, Message, NodeId, Raft, Role};
 use raftlab_model::{Event, Fault, Server, StepOutput, Tick};
@@ -202,9 +203,13 @@ fn of_no_commit(was: &Raft, message: &Message, is: &Raft) -> Option<Reason> {
     };
     let (id, term, current) = (is.id(), is.log().term_at(matched)?, is.term());
     let waits = is.is_leader() && is.commit() < matched && was.commit() == is.commit() && term < current;
-    waits.then(|| cite!("§5.4.2", "{id} does not commit index {matched}: the entry is from term {term}, and only entries from its own term \
-         {current} are committed by counting replicas"
-    ))
+    waits.then(|| {
+        cite!(
+            "§5.4.2",
+            "{id} does not commit index {matched}: the entry is from term {term}, and only entries from its own \
+             term {current} are committed by counting replicas"
+        )
+    })
 }
 
 /// Explains why a server votes for a candidate. Returns `None` if it does not.

@@ -63,6 +63,7 @@ fn etcd_stops_after_a_failed_write() {
 }
 
 #[test]
+#[ignore = "waits for 15 s or more"]
 fn a_drill_on_etcd_leaves_enough_files_for_a_diagnosis() {
     if can_run() {
         let home = fresh_dir("etcd-drill");

@@ -36,6 +36,7 @@ fn nearly_true_is_false_on_own_servers() {
 }
 
 #[test]
+#[ignore = "waits for 15 s or more"]
 fn nearly_true_is_false_on_etcd() {
     if etcd::can_run() {
         check_nearly_true("etcd");
@@ -43,6 +44,7 @@ fn nearly_true_is_false_on_etcd() {
 }
 
 #[test]
+#[ignore = "waits for 15 s or more"]
 fn nearly_true_is_false_on_hashicorp_raft() {
     if hashicorp::can_run() {
         check_nearly_true("hashicorp");

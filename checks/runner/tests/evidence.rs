@@ -5,7 +5,8 @@ use std::fmt::Write as _;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use raftlab_runner::{Report, Setup, simulate};
+use raftlab_runner::report::{Check, CheckResult};
+use raftlab_runner::{Report, Setup, Verdict, simulate};
 use raftlab_scenario::{Command, library};
 
 /// Scenarios that also run with five servers.
@@ -14,13 +15,18 @@ const WITH_FIVE: [&str; 5] = ["replication", "election", "truncated", "survives"
 /// Scenarios whose page is saved, for readers who do not run the program. The pages are not compared.
 const WITH_PAGE: [&str; 3] = ["truncated", "survives", "lease"];
 
+/// The only scenario whose text lists the properties that hold. Otherwise a new property would change every file.
+const WITH_ALL_PROPERTIES: &str = "election";
+
 const INDEX: &str = "\
 # Evidence of each scenario
 
 From the simulator, with the default seed of each scenario. Each text has the scenario at the top. Below it are the
 events, every configuration with its quorum, the terms of each server, its log before and after, the matchIndex
 behind each commitIndex, the applied entries, the faults with their counts, the responses to clients, and the
-verdicts. A test repeats every run, and compares it with its text. This command writes all of it again:
+verdicts. Only `election` lists the properties of Raft that hold; the others name those that are violated.
+
+A test repeats every run, and compares it with its text. This command writes all of it again:
 
 ```sh
 UPDATE_GOLDENFILES=1 cargo test -p raftlab-runner evidence
@@ -59,15 +65,21 @@ fn every_scenario_meets_its_expectations_and_repeats_its_evidence() {
         let run = simulate(setup.clone()).unwrap();
         // A record has a fingerprint of everything that happened.
         assert!(run.record == simulate(setup.clone()).unwrap().record, "two runs of {name} differ");
-        let report = Report::new(run.record, &run.journals);
+        let mut report = Report::new(run.record, &run.journals);
         let verdict = report.verdict.verdict.line(&report.verdict.summary(), report.verdict.verdict.exit());
         assert_eq!(report.verdict.verdict.exit(), 0, "{name}: {verdict}");
-        files.push((format!("{name}.txt"), format!("{}\nVERDICT {verdict}\n", report.text())));
         let mut links = format!("[text]({name}.txt)");
         if WITH_PAGE.contains(&name.as_str()) {
             write!(links, " · [story]({name}.html)").unwrap();
             files.extend(is_update.then(|| (format!("{name}.html"), raftlab_viewer::page(&report.stream()))));
         }
+        if name != WITH_ALL_PROPERTIES {
+            let holds = |result: &CheckResult| {
+                matches!(result.check, Check::Property(_)) && result.verdict == Verdict::Verified
+            };
+            report.verdict.checks.retain(|result| !holds(result));
+        }
+        files.push((format!("{name}.txt"), format!("{}\nVERDICT {verdict}\n", report.text())));
         // In a table, `|` would start the next cell.
         let [title, verdict] =
             [setup.scenario.as_ref().unwrap().title(), &verdict].map(|text| text.replace('|', "\\|"));

@@ -514,7 +514,7 @@ fn replay_supports_all_formats() {
         ("--svg", "<svg"),
         ("--html", "<!doctype html>"),
         ("--mermaid", "sequenceDiagram"),
-        ("--json", "raftlab-events/1"),
+        ("--json", "raftlab-events/2"),
     ] {
         let output = check("formats", &["replay", TRACE, flag]);
         let text = stdout(&output).to_lowercase();

@@ -224,9 +224,13 @@ impl Tally {
         let [runs, repeated, passed, operations] =
             [self.runs, self.repeated, self.passed_us / 1_000_000, self.operations].map(grouped);
         let took = began.elapsed().as_secs_f64();
+        let twice = if self.repeated > 0 {
+            format!(", {repeated} of them twice to compare the results")
+        } else {
+            String::new()
+        };
         let line = format!(
-            "{runs} runs, {repeated} of them twice to compare the results · {passed} s of virtual time in {took:.1} s · \
-             {operations} operations"
+            "{runs} runs{twice} · {passed} s of virtual time in {took:.1} s · {operations} operations"
         );
         wrap_list(&line, 0)
     }

@@ -152,11 +152,11 @@ fn compare_prints_two_runs_in_one_table() {
     let arguments = ["compare", "rejoin", "--set", "pre-vote=off", "--vs", "pre-vote=on", "--dir"];
     let output = lab(&[&arguments[..], &[dir_of_both.to_str().unwrap()]].concat());
     assert_eq!(output.status.code(), Some(0), "{}", all_output(&output));
-    all_output(&output).lines().for_each(wording);
+    all_output(&output).lines().chain(["END"]).for_each(wording);
     std::fs::remove_dir_all(&dir_of_both).unwrap();
     let dir_of_both = dir("compared-two");
     let output = lab(&["compare", "truncated", "survives", "--dir", dir_of_both.to_str().unwrap()]);
-    all_output(&output).lines().for_each(wording);
+    all_output(&output).lines().chain(["END"]).for_each(wording);
     let page = dir_of_both.join("index.html");
     assert_eq!(std::fs::read_to_string(&page).unwrap().matches(">VERIFIED</b>").count(), 2);
     assert_eq!(links(&page), ["a/index.html", "b/index.html"]);
@@ -280,6 +280,8 @@ fn run_lines(name: &str, lines: &str) -> Option<i32> {
     std::fs::remove_dir_all(&dir).unwrap();
     let text = all_output(&output);
     text.lines().skip_while(|line| !line.ends_with("expect one done within 2s")).skip(2).for_each(wording);
+    // Otherwise lines could be missing at the end.
+    wording("END");
     output.status.code()
 }
 

@@ -231,7 +231,11 @@ fn a_page_gets_kinds_of_entries_sections_and_violating_servers_as_values() {
     }
     let election = replication.iter().find(|event| event.mark == Some(Mark::Election)).unwrap();
     assert_eq!(Vec::from_iter(&election.sections), ["§5.2"]);
-    for (name, property) in [("lease", "linearizability"), ("bypassed", "Leader Completeness")] {
+    for (name, property) in [
+        ("lease", "linearizability"),
+        ("bypassed", "Leader Completeness"),
+        ("bypassed", "State Machine Safety"),
+    ] {
         let mut violations = events(name).into_iter().filter_map(|event| event.violation);
         let servers = violations.find(|violation| violation.property == property).unwrap().servers;
         assert!(servers.len() == 2 && servers[0] != servers[1], "{name}: {servers:?}");

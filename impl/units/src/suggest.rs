@@ -8,7 +8,7 @@ pub fn similar<'a>(typed: &str, names: impl IntoIterator<Item = &'a str>) -> Vec
     let typed = typed.to_lowercase();
     let mut near: Vec<(f64, &str)> = names
         .into_iter()
-        .map(|name| (strsim::jaro_winkler(&typed, &name.to_lowercase()), name))
+        .map(|name| (likeness(&typed, &name.to_lowercase()), name))
         .filter(|(likeness, _)| *likeness > 0.6)
         .collect();
     near.sort_by(|a, b| b.0.total_cmp(&a.0).then(a.1.cmp(b.1)));
@@ -18,6 +18,12 @@ pub fn similar<'a>(typed: &str, names: impl IntoIterator<Item = &'a str>) -> Vec
         .take(3)
         .map(|(_, name)| name)
         .collect()
+}
+
+/// Returns the similarity of two words. A single slip of the fingers counts as very similar, even in a short word.
+fn likeness(typed: &str, name: &str) -> f64 {
+    let likeness = strsim::jaro_winkler(typed, name);
+    if name.len() > 2 && strsim::damerau_levenshtein(typed, name) == 1 { likeness.max(0.9) } else { likeness }
 }
 
 /// Returns an error message that suggests similar names, or lists all names if none is similar.

@@ -41,3 +41,10 @@ fn sizes_have_suitable_units() {
         ["700 KiB", "412 MiB", "9216 MiB", "12 GiB"]
     );
 }
+
+#[test]
+fn a_slip_in_a_short_name_is_recognized() {
+    for typed in ["rnu", "rn"] {
+        assert_eq!(raftlab_units::suggest::similar(typed, ["random", "run", "report"])[0], "run");
+    }
+}

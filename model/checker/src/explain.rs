@@ -93,7 +93,7 @@ impl Reason {
 
     /// Returns the reason for a commit whose step is not known.
     pub fn of_unseen_commit() -> Reason {
-        cite!("§5.3", "a majority has it on disk")
+        cite!("§5.3", "a majority has it")
     }
 
     /// Creates a reason that cites nothing, and is no decision.

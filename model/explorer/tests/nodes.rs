@@ -136,7 +136,7 @@ fn a_violation_is_saved_as_a_page_a_test_and_a_junit_file() {
     let directory = directory("violation");
     assert_eq!(explore(&nodes).check(&directory), Verdict::Violated);
     let read = |name| fs::read_to_string(directory.join(name)).expect(name);
-    assert!(read("no-more-than-one-message.html").contains("raftlab-events/1"));
+    assert!(read("no-more-than-one-message.html").contains("raftlab-events/2"));
     assert!(read("junit.xml").contains("<failure message=\"violated after 4 steps\">"));
     assert!(read("junit.xml").contains("<skipped message=\"the exploration is incomplete\"/>"));
     assert!(read("no-more-than-one-message.rs").contains("fn no_more_than_one_message()"));

@@ -55,6 +55,17 @@ pub enum Check {
     Liveness(&'static Schedule),
 }
 
+impl Check {
+    /// Returns whether these two servers violate the property together, and neither does so alone.
+    pub fn is_violated_by_pair(self, a: Observed, b: Observed) -> bool {
+        match self {
+            Check::Pair(judge) => judge(a, b).is_err(),
+            Check::All(judge) => judge(&[a, b]).is_err() && judge(&[a]).is_ok() && judge(&[b]).is_ok(),
+            _ => false,
+        }
+    }
+}
+
 /// Name of the property that a panic in the core violates.
 pub const NO_PANIC: &str = "no panic";
 
@@ -311,10 +322,9 @@ impl Property {
         }
     }
 
-    /// Returns two servers that violate the property together, if it is about pairs and there are any.
+    /// Returns two servers that violate the property together, if there are any.
     pub fn violating_pair(&self, servers: &[&Server]) -> Option<[NodeId; 2]> {
-        let Check::Pair(judge) = self.check else { return None };
-        pairs(servers).find(|(a, b)| judge(*a, *b).is_err()).map(|(a, b)| [a.id(), b.id()])
+        pairs(servers).find(|(a, b)| self.check.is_violated_by_pair(*a, *b)).map(|(a, b)| [a.id(), b.id()])
     }
 
     /// Checks the property for one step of a server. `restarted` means that the server restarted in this step.

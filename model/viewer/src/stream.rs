@@ -1,4 +1,4 @@
-//! The stream of events that the viewer in the browser shows: `raftlab-events/1`.
+//! The stream of events that the viewer in the browser shows: `raftlab-events/2`.
 //!
 //! Counterexamples, simulated runs and live runs are described in the same way: the states of the servers at the start,
 //! and then events. Each event says what happened, why, which messages were sent, and how the servers changed.
@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::Verdict;
 
 /// Name and version of the format.
-pub const SCHEMA: &str = "raftlab-events/1";
+pub const SCHEMA: &str = "raftlab-events/2";
 
 /// A stream of events, with everything that a page needs.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -117,7 +117,7 @@ pub struct Violated {
     pub property: &'static str,
     /// What was found.
     pub why: String,
-    /// The two servers that violate it together, if it is about pairs.
+    /// The two servers that violate it together, if there are any.
     pub pair: Option<[NodeId; 2]>,
 }
 
@@ -150,13 +150,13 @@ impl PropertyChecks {
     ) {
         for checked in self.all.iter_mut().filter(|checked| checked.when == when && !checked.is_violated) {
             checked.times += 1;
-            let found = match checked.property.check {
-                Check::Pair(judge) => {
-                    pairs.clone().find_map(|(a, b)| Some((judge(a, b).err()?, Some([a.id(), b.id()]))))
-                }
-                _ => check(checked.property).err().map(|why| (why, None)),
+            let result = match checked.property.check {
+                Check::Pair(judge) => pairs.clone().try_for_each(|(a, b)| judge(a, b)),
+                _ => check(checked.property),
             };
-            if let Some((why, pair)) = found {
+            if let Err(why) = result {
+                let pair = pairs.clone().find(|(a, b)| checked.property.check.is_violated_by_pair(*a, *b));
+                let pair = pair.map(|(a, b)| [a.id(), b.id()]);
                 checked.is_violated = true;
                 self.new_violations.push(Violated { property: checked.property.name, why, pair });
             }

@@ -104,7 +104,7 @@ pub fn drill(args: &DrillArgs, common: &Common, console: &Console) -> Result<u8,
     };
     let drill = drills.get(number.wrapping_sub(1)).ok_or_else(unknown)?;
     let dir = start::directory(common, "drill")?;
-    console.print(&fit(&format!("page    {}\n", drill.page)));
+    console.print(&fit(&format!("alert   {}\n", drill.page)));
     let (files, answer, way_to_answer) = if args.variant.on == BackendKind::Sim {
         let Record { setup, .. } = simulate_incident(drill, &args.variant, common.seed, &dir)?;
         let about = wrap_paragraphs(setup.scenario.as_ref().map_or("", |scenario| &scenario.about), 8);

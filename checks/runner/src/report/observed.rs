@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hasher};
 
 use raftlab_checker::explain::Reason;
+use raftlab_checker::stream::explained;
 use raftlab_explorer::raft::{self, Placed};
 use raftlab_judge::journals::{Commit, Events, Figures, ServerFigures};
 use raftlab_node::event::EventKind;
@@ -273,14 +274,14 @@ fn events(record: &Record, logs: &Logs, figures: &Figures) -> Events {
         list.extend(is_initial.then(|| start(record.start_us, server)));
     }
     list.extend(starts.iter().map(|(at, server)| start(*at, server)));
-    list.extend(figures.commits.iter().map(|commit| Event {
+    list.extend(figures.commits.iter().map(|Commit { at_us, server, to, .. }| Event {
         mark: Some(Mark::Commit),
-        because: vec![Reason::of_unseen_commit().text],
         ..new(
-            commit.at_us,
+            *at_us,
             Kind::Commit,
-            &commit.server,
-            format!("{} commits index {}", commit.server, commit.to),
+            server,
+            format!("{server} commits index {to}"),
+            &[Reason::of_unseen_commit()],
         )
     }));
     list.sort_by_key(|event| event.at);
@@ -332,15 +333,12 @@ fn truncated_from(line: &EventLine) -> Option<u64> {
     if let EventKind::Truncated { from, .. } = line.event.kind { from } else { None }
 }
 
-fn new(at: u64, kind: Kind, server: &str, label: String) -> Event {
-    Event { at, kind, server: Some(server.to_string()), label, ..Event::default() }
+fn new(at: u64, kind: Kind, server: &str, label: String, because: &[Reason]) -> Event {
+    Event { at, kind, server: Some(server.to_string()), label, ..explained(because) }
 }
 
 fn start(at: u64, server: &str) -> Event {
-    Event {
-        because: vec![Reason::of_start().text],
-        ..new(at, Kind::Restart, server, format!("{server} starts"))
-    }
+    new(at, Kind::Restart, server, format!("{server} starts"), &[Reason::of_start()])
 }
 
 fn event(line: &EventLine, logs: &Logs) -> Option<Event> {
@@ -357,7 +355,7 @@ fn event(line: &EventLine, logs: &Logs) -> Option<Event> {
     };
     let because = line.event.because().into_iter().collect();
     let mark = (line.role() == Some(Role::Leader)).then_some(Mark::Election);
-    Some(Event { because, mark, ..new(line.at_us, kind, server, label) })
+    Some(Event { because, mark, ..new(line.at_us, kind, server, label, &[]) })
 }
 
 /// Describes the entries that a server truncated, if its disk shows them.

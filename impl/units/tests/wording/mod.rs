@@ -14,7 +14,7 @@ thread_local! {
 }
 
 /// Compares a message with the next line of `tests/wording/TEST.txt`. Line breaks do not count, nor does what differs
-/// between runs: directories, and numbers of five digits or more, such as ports.
+/// between runs: directories, and ports that the system chose.
 #[track_caller]
 pub fn wording(message: impl Display) {
     let test = std::thread::current().name().expect("the thread of a test").replace("::", ".");
@@ -36,13 +36,15 @@ pub fn wording(message: impl Display) {
     assert_eq!(Some(&*message), expected, "UPDATE_GOLDENFILES=1 writes {} again", path.display());
 }
 
-/// Replaces an absolute path in a word by `PATH`, and long numbers by `N`.
+/// Replaces an absolute path in a word by `PATH`, and a port of five digits by `PORT`.
 fn masked(word: &str) -> String {
     let inner =
         word.trim_start_matches(['`', '(', '"']).trim_end_matches(['`', ')', '"', ':', ';', ',', '.']);
     if inner.starts_with('/') {
         return word.replace(inner, "PATH");
     }
-    let numbers = word.split(|c: char| !c.is_ascii_digit()).filter(|number| number.len() >= 5);
-    numbers.fold(word.to_string(), |word, number| word.replacen(number, "N", 1))
+    let ports = word.split("127.0.0.1:").skip(1).filter_map(|rest| rest.get(..5));
+    ports
+        .filter(|port| port.parse::<u16>().is_ok())
+        .fold(word.to_string(), |word, port| word.replace(port, "PORT"))
 }

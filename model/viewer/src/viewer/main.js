@@ -1,4 +1,4 @@
-// Shows a stream of events (`raftlab-events/1`) in an element.
+// Shows a stream of events (`raftlab-events/2`) in an element.
 
 import { Curves } from "./curves.js";
 import { button, html, icon, marked } from "./dom.js";

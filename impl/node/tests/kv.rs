@@ -207,7 +207,7 @@ fn an_unknown_snapshot_format_is_reported() {
     let mut bytes = store().snapshot();
     bytes[0] = 9;
     let error = Store::restore(&bytes).unwrap_err();
-    wording(&error);
+    wording(error);
 }
 
 /// A new leader may keep the first entry of a membership change, and replace the second. The client is told that its

@@ -54,7 +54,7 @@ fn contact_lasts_as_long_as_the_promise_and_fires_before_a_later_election() {
 #[test]
 fn an_invalid_timing_is_rejected() {
     let refused = Timing::new(Span(100 * MS), Span(100 * MS)).unwrap_err();
-    wording(&refused);
+    wording(refused);
     assert_eq!(Timing::new(Span(0), Span(1)), Err(TimingError::Zero));
     assert!(Timing::new(Span(60), Span(100)).unwrap().is_tight());
     assert!(!timing().is_tight());

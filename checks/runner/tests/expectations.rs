@@ -127,3 +127,10 @@ fn a_snapshot_from_the_own_disk_is_not_installed() {
     let lines = format!("{load}stop n3\nstart n3\nexpect n3 installed a snapshot within 3s");
     nearly("--snapshot-count 50", &lines, &format!("stop n3\n{load}start n3"));
 }
+
+#[test]
+fn pinned_clients_are_served_by_a_leader_that_joined_later() {
+    let lines =
+        "load 4 clients rate 100\nadd n4\nmove-leader n4\nwait 1s\nexpect a request succeeds within 5s";
+    assert!(holds("--pin-clients true", lines));
+}

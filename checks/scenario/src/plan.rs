@@ -73,7 +73,8 @@ impl Plan {
         let stresses_leases = reads == "lease" && random.one_in(2);
         if stresses_leases {
             (election_ms, heartbeats, link, sync) = (random.between(1000, 2000), 10, (50, 500), 500);
-            load = Load { clients: 4 * servers, keys: 2, reads: (3, 1), rate: Some(100 * servers), ..load };
+            load =
+                Load { clients: 4 * servers + 1, keys: 2, reads: (3, 1), rate: Some(100 * servers), ..load };
         }
         let flags = [
             format!("--election-timeout {election_ms}ms --heartbeat-interval {}ms", election_ms / heartbeats),

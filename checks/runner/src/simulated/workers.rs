@@ -25,13 +25,15 @@ struct Connected {
 
 impl Workers {
     /// Starts the clients of a plan. If `only` is not empty, each client uses one of these servers and no other, and
-    /// it either writes or reads: a client that waits for a write at a deposed leader would send it no reads.
+    /// it either writes or reads: a client that waits for a write at a deposed leader would send it no reads. Only the
+    /// last client looks for the leader, which may be a server that joins later.
     pub fn add(&mut self, simulation: &mut Simulation, plan: &Plan, only: &[NodeId]) {
-        let mut servers = only.iter().copied().cycle();
+        let clients = plan.clients.clone().count();
+        let mut servers = only.iter().copied().cycle().take(clients.saturating_sub(1));
         let (now, (reads, writes)) = (simulation.now().0, plan.reads);
         let (writing, reading) =
             (Plan { reads: (0, 1), ..plan.clone() }, Plan { reads: (1, 0), ..plan.clone() });
-        let count = plan.clients.clone().count() * writes as usize / (reads as usize + writes as usize);
+        let count = clients * writes as usize / (reads as usize + writes as usize);
         let workers: Vec<_> = match only {
             [] => plan.workers(now).collect(),
             _ => writing.workers(now).take(count).chain(reading.workers(now).skip(count)).collect(),

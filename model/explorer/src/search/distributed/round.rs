@@ -156,7 +156,7 @@ impl<const W: usize> Search<'_, W> {
             member.pump(self)?;
             let partition = &*member.partition;
             self.with_level(&[], Some(partition), |_, workers, level| {
-                workers[0].add_confirmed_states(level, partition)
+                workers[0].add_confirmed_states(level, partition);
             });
             if member.link.is_settled() {
                 break;

@@ -20,7 +20,7 @@ pub fn similar<'a>(typed: &str, names: impl IntoIterator<Item = &'a str>) -> Vec
         .collect()
 }
 
-/// Returns the similarity of two words. A single slip of the fingers counts as very similar, even in a short word.
+/// Returns the similarity of two words. Words that differ by one typo are very similar, even if they are short.
 fn likeness(typed: &str, name: &str) -> f64 {
     let likeness = strsim::jaro_winkler(typed, name);
     if name.len() > 2 && strsim::damerau_levenshtein(typed, name) == 1 { likeness.max(0.9) } else { likeness }

@@ -178,7 +178,7 @@ fn peak() -> Option<usize> {
     line.split_whitespace().nth(1)?.parse::<usize>().ok().map(|kilobytes| kilobytes * 1024)
 }
 
-/// Must run alone, because it measures the whole process:
+/// This test must run alone, because it measures the whole process:
 /// `cargo test -p raftlab-explorer-tests reported_memory -- --ignored`.
 #[test]
 #[ignore = "must run alone"]

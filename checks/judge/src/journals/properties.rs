@@ -115,7 +115,7 @@ pub struct PropertyChecks {
 pub struct Violated {
     /// Name of the property.
     pub property: &'static str,
-    /// What was found.
+    /// Description of the violation.
     pub why: String,
     /// The two servers that violate it together, if there are any.
     pub pair: Option<[NodeId; 2]>,

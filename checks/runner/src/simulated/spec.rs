@@ -55,9 +55,8 @@ pub struct Settings {
     pub spec: Spec,
     /// Latencies of links and disks: `--link-latency 100us..400us`, `--sync-latency 200us..700us`.
     pub durations: Durations,
-    /// Whether each client of a load only writes or only reads, at one server and without retries, so that
-    /// every server receives requests all the time. The last client looks for the leader:
-    /// `--pin-clients true`.
+    /// True if the clients of a load are pinned, so that every server receives requests all the time: `--pin-clients true`.
+    /// A pinned client only writes or only reads, at one server and without retries. The last client is never pinned.
     pub pins_clients: bool,
     /// Number of the cores' inputs, plus the log entries in them, after which the run is stopped: `--max-inputs N`.
     pub inputs_max: u64,

@@ -140,7 +140,7 @@ impl Client {
     /// # Errors
     ///
     /// Returns an error if the comparison was not made, or the outcome is unknown. A different current value is not
-    /// an error.
+    /// an error. After a retry, a long one may be [omitted](Swapped::value_omitted).
     pub async fn cas(
         &mut self,
         key: &str,

@@ -11,9 +11,9 @@ use serde_json::Value;
 use crate::commands::{self, Finished};
 use crate::support::{Cluster, free_tcp, free_udp, wait_for};
 use raftlab_client::client::{Client, Options, Server};
-use raftlab_client::load::{Limits, start};
+use raftlab_client::load::{Limits, Target, start};
 use raftlab_node::load::{Mix, Plan};
-use raftlab_node::operation::{Action, Operation};
+use raftlab_node::operation::{Action, Operation, Outcome};
 
 fn run(cluster: &Cluster, arguments: &[&str]) -> Finished {
     let endpoints: Vec<_> = cluster.http.iter().take(3).map(ToString::to_string).collect();
@@ -113,4 +113,27 @@ fn no_write_is_lost_when_the_leader_is_killed_under_load() {
         }
     }
     assert!(checked > 30, "{checked}");
+}
+
+#[tokio::test]
+async fn a_retry_without_the_long_value_is_not_taken_for_a_missing_key() {
+    let cluster = Cluster::start("long-value", &[]);
+    let long = "v".repeat(60_000);
+    let options = Options { timeout: Duration::from_secs(20), ..Options::default() };
+    let mut client = Client::new(&cluster.http, options).unwrap();
+    let revision = client.put("k", &long).await.unwrap().revision;
+    // The client's session has the index of an earlier entry. Send the client's next two commands ahead of it.
+    let send_ahead = |id: u64, sequence: u64| {
+        let session = serde_json::json!({"id": id, "sequence": sequence, "unanswered": 1});
+        let cas = serde_json::json!({"op": "cas", "key": "k", "session": session}).to_string();
+        let is_settled = |answer: &crate::support::Answer| [200, 410].contains(&answer.status);
+        wait_for("a response", || cluster.post(cluster.leader()?, "/v1/kv", &cas).filter(is_settled)).json()
+    };
+    let id = (1..revision).rev().find(|id| send_ahead(*id, 2)["swapped"] == false).unwrap();
+    assert_eq!(send_ahead(id, 3)["value"], long);
+    let retry = client.cas("k", None, None).await.unwrap();
+    assert_eq!((retry.swapped, retry.value, retry.value_omitted, retry.repeated), (false, None, true, true));
+    let cas = Action::Cas { expected: None, value: None };
+    assert_eq!(client.operate("k", &cas).await, Ok(Outcome::Failed));
+    assert_eq!(client.operate("k", &cas).await, Ok(Outcome::Unequal(Some(long))));
 }

@@ -123,9 +123,13 @@ pub struct Swapped {
     pub swapped: bool,
     /// Index of the log entry that wrote the new value; 0 if none was written.
     pub revision: u64,
-    /// Value that the key had instead of the expected one. `None` if the new value was written, or if the key had no
-    /// value.
+    /// Value that the key had instead of the expected one. `None` if the new value was written, if the key had no
+    /// value, or if the value is omitted.
     pub value: Option<String>,
+    /// True if the key had another value, which is no longer known: the command is repeated, and its session keeps at
+    /// most 128 bytes of a value. Absent in JSON if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub value_omitted: bool,
     /// True if an earlier attempt already took effect, but its response was lost.
     pub repeated: bool,
 }

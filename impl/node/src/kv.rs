@@ -67,7 +67,7 @@ pub enum Applied {
     Done {
         /// Response to the command.
         response: Response,
-        /// True if the command was executed earlier. Then this is the response from that time.
+        /// True if the command was executed earlier. Then this is the response from that time, without a long value.
         is_repeated: bool,
     },
     /// The command was executed earlier, and its client has already received the response. No client waits for this
@@ -192,14 +192,15 @@ impl Store {
                     return Applied::Done { response: operation.execute(at, shard), is_repeated: false };
                 };
                 let sessions = Arc::make_mut(&mut self.sessions);
-                let (response, is_repeated) =
-                    match sessions.apply(at, request, || operation.execute(at, shard)) {
-                        SessionOutcome::Executed(response) => (response, false),
-                        SessionOutcome::Repeated(response) => (response, true),
-                        SessionOutcome::Discarded => return Applied::Discarded,
-                        SessionOutcome::Expired => return Applied::Expired,
-                    };
-                Applied::Done { response: response.clone(), is_repeated }
+                let mut whole = None;
+                let execute = || whole.insert(operation.execute(at, shard)).to_kept();
+                let (kept, is_repeated) = match sessions.apply(at, request, execute) {
+                    SessionOutcome::Executed(response) => (response, false),
+                    SessionOutcome::Repeated(response) => (response, true),
+                    SessionOutcome::Discarded => return Applied::Discarded,
+                    SessionOutcome::Expired => return Applied::Expired,
+                };
+                Applied::Done { response: whole.unwrap_or_else(|| kept.clone()), is_repeated }
             }
         }
     }

@@ -94,6 +94,33 @@ fn a_retry_gets_the_first_response_unless_its_session_has_expired() {
 }
 
 #[test]
+fn a_session_keeps_only_short_values() {
+    for (len, is_kept) in [(128, true), (129, false), (60_000, false)] {
+        let (mut store, value) = (store(), "v".repeat(len));
+        apply(&mut store, &Command::Open);
+        apply(&mut store, &Command::Execute { request: None, operation: put("k", &value) });
+        let fails = |sequence| Command::Execute {
+            request: Some(request(1, sequence)),
+            operation: swap("k", None, None),
+        };
+        let whole = Response::Mismatch { value: Some(value.as_str().into()) };
+        for sequence in 1..=64 {
+            let first = Applied::Done { response: whole.clone(), is_repeated: false };
+            assert_eq!(apply(&mut store, &fails(sequence)), first);
+        }
+        assert!(store.snapshot().len() < len + 64 * 150, "{len}");
+        // Executed again, the retry would succeed.
+        apply(
+            &mut store,
+            &Command::Execute { request: None, operation: Operation::Delete { key: "k".into() } },
+        );
+        let mut store = Store::restore(&store.snapshot()).unwrap();
+        let response = if is_kept { whole } else { Response::MismatchValueOmitted };
+        assert_eq!(apply(&mut store, &fails(1)), Applied::Done { response, is_repeated: true });
+    }
+}
+
+#[test]
 fn an_invalid_command_has_no_effect() {
     let mut store = store();
     for bytes in [&b""[..], b"\x00", b"\x01", b"\x01\x09", b"\x01\x00\x00", b"\x02\x00"] {

@@ -33,6 +33,7 @@
 //! | key and values of a command, together | about 65,000 bytes | | refused |
 //! | concurrent snapshot downloads | 2, for up to 10 minutes each | | refused; a slower download ends with an error |
 //! | commands in a session whose responses the client has not acknowledged | 64 | | refused |
+//! | value that a session keeps from a failed compare-and-swap | 128 bytes | | the first response has the whole value; a retry gets `value_omitted` instead |
 //! | concurrent clients of `/events` | 64 | | refused |
 //! | requests that wait for the cluster | 16,384 | | refused |
 //! | time that a request waits for the cluster | 5 s, or its `timeout_ms` up to 60 s | | the response says that the outcome is unknown |

@@ -115,6 +115,9 @@ pub fn request(key: &str, action: &Action) -> ClientRequest {
 pub fn reason(response: &ClientResponse) -> Option<String> {
     match response {
         ClientResponse::NotDone(why) | ClientResponse::Unknown(why) => Some(why.clone()),
+        ClientResponse::Done(Response::MismatchValueOmitted) => {
+            Some("not swapped, and the session did not keep the value".into())
+        }
         ClientResponse::Done(_) | ClientResponse::Value(_) | ClientResponse::Changed => None,
     }
 }
@@ -126,7 +129,10 @@ pub fn outcome(action: &Action, response: &ClientResponse) -> Outcome {
     match (response, action) {
         (ClientResponse::Value(value), _) => Outcome::Read(text(value)),
         // A read changes nothing, so without a value it counts as failed, not as unknown.
-        (_, Action::Get) | (ClientResponse::NotDone(_), _) => Outcome::Failed,
+        (_, Action::Get)
+        | (ClientResponse::NotDone(_) | ClientResponse::Done(Response::MismatchValueOmitted), _) => {
+            Outcome::Failed
+        }
         (ClientResponse::Done(Response::Mismatch { value }), _) => Outcome::Unequal(text(value)),
         (ClientResponse::Done(Response::Done { .. }), Action::Cas { .. }) => Outcome::Swapped,
         (ClientResponse::Done(Response::Done { .. }) | ClientResponse::Changed, _) => Outcome::Done,

@@ -40,6 +40,9 @@ impl Context<'_> {
         let result = self.client()?.cas(key, expected.as_deref(), new.as_deref()).await?;
         let text = match &result.value {
             _ if result.swapped => "swapped".to_string(),
+            _ if result.value_omitted => {
+                "not swapped: the key had another value; `get` reads the current one".to_string()
+            }
             Some(value) => format!("not swapped: the value is {value}"),
             None => "not swapped: the key does not exist".to_string(),
         };

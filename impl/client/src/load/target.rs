@@ -37,7 +37,12 @@ impl Target for Client {
             Action::Delete => self.delete(key).await.map(|_| Outcome::Done),
             Action::Cas { expected, value } => {
                 let cas = self.cas(key, expected.as_deref(), value.as_deref()).await?;
-                Ok(if cas.swapped { Outcome::Swapped } else { Outcome::Unequal(cas.value) })
+                Ok(match cas.value {
+                    _ if cas.swapped => Outcome::Swapped,
+                    // The operation had no effect, and the client saw no value.
+                    _ if cas.value_omitted => Outcome::Failed,
+                    value => Outcome::Unequal(value),
+                })
             }
         }
     }

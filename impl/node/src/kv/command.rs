@@ -16,6 +16,10 @@ const FORMAT: u8 = 1;
 /// Maximum number of bytes of a key or value to print.
 const SHOWN_BYTES_MAX: usize = 64;
 
+/// Maximum length of a value that a session keeps in a response. A short command can have a long response, so without
+/// a limit a few commands could fill the memory and the snapshots of all servers.
+const KEPT_BYTES_MAX: usize = 128;
+
 /// Key or value.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Bytes(#[serde(with = "raftlab_core::bytes")] pub Arc<[u8]>);
@@ -95,6 +99,9 @@ pub enum Response {
         /// Current value, if the key exists.
         value: Option<Bytes>,
     },
+    /// The value was not the expected one, and did not change. The key existed, but its value was too long for the
+    /// session to keep. Only a repeated command gets this response.
+    MismatchValueOmitted,
 }
 
 /// Error: the bytes are not a valid command.
@@ -168,6 +175,18 @@ impl Operation {
             None => shard.remove(&key),
         };
         Response::Done { revision: at, existed: before.is_some() }
+    }
+}
+
+impl Response {
+    /// Returns the response that a session keeps for a retry.
+    pub(super) fn to_kept(&self) -> Response {
+        match self {
+            Response::Mismatch { value: Some(value) } if value.0.len() > KEPT_BYTES_MAX => {
+                Response::MismatchValueOmitted
+            }
+            short => short.clone(),
+        }
     }
 }
 

@@ -58,13 +58,17 @@ fn outcome_response(outcome: Applied, is_swap: bool) -> Result<HttpResponse, Err
         Applied::Opened(SessionId(Index(session))) => Ok(ok(&Opened { session })),
         Applied::Done { response, is_repeated: repeated } => Ok(match response {
             Response::Done { revision: Index(revision), .. } if is_swap => {
-                ok(&Swapped { swapped: true, revision, value: None, repeated })
+                ok(&Swapped { swapped: true, revision, value: None, value_omitted: false, repeated })
             }
             Response::Done { revision: Index(revision), existed } => {
                 ok(&Written { revision, existed, repeated })
             }
             Response::Mismatch { value } => {
-                ok(&Swapped { swapped: false, revision: 0, value: value.as_ref().map(text), repeated })
+                let value = value.as_ref().map(text);
+                ok(&Swapped { swapped: false, revision: 0, value, value_omitted: false, repeated })
+            }
+            Response::MismatchValueOmitted => {
+                ok(&Swapped { swapped: false, revision: 0, value: None, value_omitted: true, repeated })
             }
         }),
         Applied::Discarded => Err(error_response(

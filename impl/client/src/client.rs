@@ -39,6 +39,7 @@ use tokio::time::Instant;
 
 use self::connection::Connection;
 pub use self::connection::{HttpRequest, ReadError};
+pub(crate) use self::endpoints::resolve;
 pub use self::endpoints::{EndpointError, endpoints};
 pub use self::events::Events;
 pub use self::outcome::{Reason, RequestError};

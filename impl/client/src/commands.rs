@@ -78,7 +78,10 @@ pub fn execute(
     // One thread is enough for a program that mostly waits.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|error| Failure::io(format!("cannot start the runtime: {error}")))?;
-    match runtime.block_on(context.dispatch(command)) {
+    let result = runtime.block_on(context.dispatch(command));
+    // Do not wait for a lookup of a host name that has timed out.
+    runtime.shutdown_background();
+    match result {
         Err(Failure { exit: exit::OK, .. }) => Ok(()),
         result => result,
     }

@@ -27,6 +27,28 @@ fn done(cluster: &Cluster, arguments: &[&str]) -> String {
 }
 
 #[test]
+fn commands_work_with_host_names() {
+    let mut cluster = Cluster::stopped("ctl-names", &[]);
+    let named = |address: std::net::SocketAddr| format!("localhost:{}", address.port());
+    for at in 0..3 {
+        cluster.start_with(at, cluster.command(at).args(["--advertise-http", &named(cluster.http[at])]));
+    }
+    let follower = named(cluster.http[(cluster.wait_for_leader() + 1) % 3]);
+    let put = commands::run(&follower, &["put", "a", "1", "--timeout", "20s"]);
+    assert_eq!(put.exit, Some(0), "{}", put.stderr);
+
+    cluster.peers.push(free_udp());
+    cluster.http.push(free_tcp());
+    let (peer, http) = (named(cluster.peers[3]), named(cluster.http[3]));
+    let flags = ["--initial-cluster-state", "existing", "--advertise-peer", &peer, "--advertise-http", &http];
+    cluster.start_with(3, cluster.command(3).args(flags));
+    let members = done(&cluster, &["member", "add", "n4", "--peer", &peer, "--http", &http, "-w", "simple"]);
+    assert!(members.contains(&format!("n4\tvoter\t{peer}\t{http}\n")), "{members}");
+    assert!(done(&cluster, &["move-leader", "n4"]).starts_with("n4 leads in term "));
+    assert_eq!(done(&cluster, &["get", "a"]), "1\n");
+}
+
+#[test]
 fn all_commands_work_while_a_leader_is_killed() {
     let mut cluster = Cluster::start("ctl-live", &["--snapshot-count", "50"]);
     assert_eq!(done(&cluster, &["put", "a", "1"]), "OK\n");

@@ -214,7 +214,7 @@ impl State {
             code: Code::NotLeader,
             error: "this server is not the leader".into(),
             leader: known.map(|leader| format!("n{}", leader + 1)),
-            leader_http: known.map(|leader| self.addresses[leader]),
+            leader_http: known.map(|leader| self.addresses[leader].into()),
         };
         (421, serde_json::to_vec(&document).unwrap())
     }
@@ -342,8 +342,8 @@ impl State {
         let member = |(at, (server, standing)): (usize, &(String, &str))| Member {
             server: server.clone(),
             standing: if *standing == "voter" { Standing::Voter } else { Standing::Learner },
-            peer: Some(SocketAddr::from(([127, 0, 0, 1], 7001 + u16::try_from(at).unwrap()))),
-            http: self.addresses.get(at).copied().filter(|_| !self.are_addresses_unknown),
+            peer: Some(SocketAddr::from(([127, 0, 0, 1], 7001 + u16::try_from(at).unwrap())).into()),
+            http: self.addresses.get(at).copied().filter(|_| !self.are_addresses_unknown).map(Into::into),
         };
         let voters = self.members.iter().filter(|(_, standing)| *standing == "voter").count();
         Members {

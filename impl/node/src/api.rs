@@ -16,11 +16,10 @@
 //! Under `/v1`, every response with a status other than 200 has an [`ErrorDocument`] as its body. Its [`Code`] tells a
 //! client whether the request may have taken effect.
 
-use std::net::SocketAddr;
-
 use serde::{Deserialize, Serialize};
 
 use crate::chaos::FaultCount;
+use crate::peers::HostPort;
 use crate::role::Role;
 
 /// Request to the key-value store.
@@ -159,9 +158,9 @@ pub enum MemberRequest {
         /// Name of the server.
         server: String,
         /// Address for other servers.
-        peer: SocketAddr,
+        peer: HostPort,
         /// Address for clients.
-        http: Option<SocketAddr>,
+        http: Option<HostPort>,
     },
     /// Promotes a learner that has caught up to a voter.
     Promote {
@@ -204,9 +203,9 @@ pub struct Member {
     /// Voter or learner.
     pub standing: Standing,
     /// Address for other servers, if known.
-    pub peer: Option<SocketAddr>,
+    pub peer: Option<HostPort>,
     /// Address for clients, if known.
-    pub http: Option<SocketAddr>,
+    pub http: Option<HostPort>,
 }
 
 /// Standing of a member in the cluster.
@@ -312,7 +311,7 @@ pub struct ErrorDocument {
     pub leader: Option<String>,
     /// Address of the leader for clients, if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub leader_http: Option<SocketAddr>,
+    pub leader_http: Option<HostPort>,
 }
 
 macro_rules! codes {

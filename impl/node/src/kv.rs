@@ -224,7 +224,7 @@ impl Store {
             sessions: Arc::clone(&self.sessions),
             peers: self.peers.clone(),
             removed: self.removed.clone(),
-            prepared: self.prepared,
+            prepared: self.prepared.clone(),
             pairs: self.len() as u64,
         };
         postcard::to_extend(&head, vec![FORMAT]).expect("a store can be encoded")

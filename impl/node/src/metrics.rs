@@ -103,7 +103,7 @@ pub fn members(status: &Status, addresses: &Peers) -> Members {
             } else {
                 Standing::Learner
             },
-            peer: address.map(|address| address.peer),
+            peer: address.as_ref().map(|address| address.peer.clone()),
             http: address.and_then(|address| address.http),
         }
     };

@@ -4,21 +4,24 @@
 //! get all addresses from a command-line flag. The address of a server that joins later is in the log entry before the
 //! one that adds it. So these addresses are part of the state machine and of its snapshots.
 
+mod host_port;
+
 use std::collections::BTreeMap;
 use std::fmt;
-use std::net::SocketAddr;
 use std::str::FromStr;
 
 use raftlab_core::NodeId;
 use serde::{Deserialize, Serialize};
 
+pub use self::host_port::{HostPort, HostPortError};
+
 /// Addresses of one server.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Address {
     /// UDP address for other servers.
-    pub peer: SocketAddr,
+    pub peer: HostPort,
     /// HTTP address for clients, if known.
-    pub http: Option<SocketAddr>,
+    pub http: Option<HostPort>,
 }
 
 /// Addresses of servers, by name.
@@ -36,7 +39,8 @@ pub enum PeersError {
     NoAddress(String),
     /// The address is invalid.
     #[error(
-        "`{address}` is not a valid address for {server}: write it as 127.0.0.1:7001, with a port other than 0"
+        "`{address}` is not a valid address for {server}: write it as 127.0.0.1:7001 or raft-1.example:7001, with \
+         a port other than 0 and a host other than 0.0.0.0"
     )]
     Address {
         /// Server that the address was given for.
@@ -49,7 +53,7 @@ pub enum PeersError {
     Twice(NodeId),
     /// Two servers have the same address.
     #[error("{0} and {1} have the same address, {2}")]
-    SameAddress(NodeId, NodeId, SocketAddr),
+    SameAddress(NodeId, NodeId, HostPort),
     /// The list is empty.
     #[error(
         "the list of servers is empty: write it as n1=127.0.0.1:7001,n2=127.0.0.1:7002,n3=127.0.0.1:7003"
@@ -71,12 +75,12 @@ pub fn server_name(text: &str) -> Result<NodeId, PeersError> {
 impl Peers {
     /// Returns the addresses of `server`, if known.
     pub fn get(&self, server: NodeId) -> Option<Address> {
-        self.0.get(&server).copied()
+        self.0.get(&server).cloned()
     }
 
     /// Returns all servers with their addresses, in ascending order.
     pub fn iter(&self) -> impl Iterator<Item = (NodeId, Address)> + '_ {
-        self.0.iter().map(|(server, address)| (*server, *address))
+        self.0.iter().map(|(server, address)| (*server, address.clone()))
     }
 
     /// Returns the names in ascending order.
@@ -99,7 +103,7 @@ impl Peers {
     fn clash(&self) -> Option<PeersError> {
         let mut seen = BTreeMap::new();
         self.iter().find_map(|(server, address)| {
-            let other = seen.insert(address.peer, server)?;
+            let other = seen.insert(address.peer.clone(), server)?;
             Some(PeersError::SameAddress(other, server, address.peer))
         })
     }
@@ -131,8 +135,8 @@ impl FromStr for Peers {
     }
 }
 
-fn address(server: NodeId, text: &str) -> Result<SocketAddr, PeersError> {
-    let read = text.trim().parse().ok().filter(|address: &SocketAddr| address.port() != 0);
+fn address(server: NodeId, text: &str) -> Result<HostPort, PeersError> {
+    let read = text.trim().parse().ok().filter(HostPort::is_specific);
     read.ok_or_else(|| PeersError::Address { server, address: text.trim().to_string() })
 }
 

@@ -169,7 +169,7 @@ fn command() -> impl Strategy<Value = Command> {
     });
     prop_oneof![
         1 => Just(Command::Open),
-        1 => (1u64..4).prop_map(move |server| Command::Note { server: NodeId(server), address }),
+        1 => (1u64..4).prop_map(move |server| Command::Note { server: NodeId(server), address: address.clone() }),
         8 => (prop::option::of(request), operation()).prop_map(|(request, operation)| Command::Execute { request, operation }),
     ]
 }
@@ -251,11 +251,11 @@ fn half_of_a_membership_change_leaves_no_trace() {
     };
     let prepare = |change| Payload::Command(Command::Prepare(change).encode());
     let configuration = || Payload::Membership(std::sync::Arc::default());
-    for change in [MemberChange::Add(server, address), MemberChange::Remove(server)] {
+    for change in [MemberChange::Add(server, address.clone()), MemberChange::Remove(server)] {
         assert_eq!(after(prepare(change), Payload::Noop), after(Payload::Noop, Payload::Noop));
     }
     assert_eq!(
-        after(prepare(MemberChange::Add(server, address)), configuration()).peers().get(server),
+        after(prepare(MemberChange::Add(server, address.clone())), configuration()).peers().get(server),
         Some(address)
     );
     assert!(after(prepare(MemberChange::Remove(server)), configuration()).is_removed(server));

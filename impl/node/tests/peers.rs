@@ -1,13 +1,14 @@
 //! Parsing of the list of servers.
 
 use raftlab_core::NodeId;
-use raftlab_node::peers::Peers;
+use raftlab_node::kv::{Command, MemberChange};
+use raftlab_node::peers::{Address, HostPort, Peers};
 
 use crate::wording::wording;
 
 #[test]
 fn display_and_parse_are_inverse() {
-    let text = "n1=127.0.0.1:7001@127.0.0.1:9001,n2=127.0.0.1:7002,n10=[::1]:7010";
+    let text = "n1=127.0.0.1:7001@127.0.0.1:9001,n2=raft-2.example:7002@raft_2:9002,n10=[::1]:7010";
     let peers: Peers = text.parse().unwrap();
     assert_eq!(peers.to_string(), text);
     assert_eq!(peers.names().collect::<Vec<_>>(), [1, 2, 10].map(NodeId));
@@ -32,4 +33,44 @@ fn a_newer_address_without_http_keeps_the_old_one() {
     let mut peers: Peers = "n1=127.0.0.1:1@127.0.0.1:2".parse().unwrap();
     peers.extend(&"n1=127.0.0.1:3,n2=127.0.0.1:4".parse().unwrap());
     assert_eq!(peers.to_string(), "n1=127.0.0.1:3@127.0.0.1:2,n2=127.0.0.1:4");
+}
+
+#[test]
+fn invalid_hosts_are_refused() {
+    let long = format!("{}aa:1", "a.".repeat(126));
+    for text in [
+        "",
+        ":1",
+        "a",
+        "a:",
+        "a:65536",
+        "a..b:1",
+        "a b:1",
+        "a/b:1",
+        "::1:1",
+        "[a]:1",
+        "10.0.0.256:1",
+        "0:1",
+        &long,
+    ] {
+        assert!(text.parse::<HostPort>().is_err(), "{text}");
+    }
+    for text in ["n1=0.0.0.0:1", "n1=[::]:1", "n1=a:0", "n1=a:1@0.0.0.0:2", "n1=a:1,n2=A:1"] {
+        assert!(text.parse::<Peers>().is_err(), "{text}");
+    }
+}
+
+#[test]
+fn the_longest_addresses_fit_the_limit_of_their_command() {
+    for text in [format!("{}a:65535", "a.".repeat(126)), "[::1]:65535".into()] {
+        let (server, peer) = (NodeId(u64::MAX), text.parse::<HostPort>().unwrap());
+        assert_eq!(serde_json::to_value(&peer).unwrap(), text);
+        let address = Address { http: Some(peer.clone()), peer };
+        for command in
+            [Command::Prepare(MemberChange::Add(server, address.clone())), Command::Note { server, address }]
+        {
+            assert!(command.encode().0.len() <= command.bytes_max());
+            assert_eq!(Command::decode(&command.encode()), Ok(command));
+        }
+    }
 }

@@ -114,7 +114,7 @@ impl ErrorResponse {
     /// clients such as `curl -L` follow with the same method and body.
     fn or_redirect(self, path: &str) -> Response {
         // Without a scheme, a client behind a reverse proxy keeps using HTTPS.
-        match self.0.leader_http.map(|leader| format!("//{leader}{path}")) {
+        match self.0.leader_http.as_ref().map(|leader| format!("//{leader}{path}")) {
             Some(leader) => {
                 (StatusCode::TEMPORARY_REDIRECT, [(header::LOCATION, leader)], self).into_response()
             }

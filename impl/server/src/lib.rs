@@ -39,6 +39,7 @@
 //! | time that a request waits for the cluster | 5 s, or its `timeout_ms` up to 60 s | | the response says that the outcome is unknown |
 //! | uncommitted entries, or unconfirmed reads, of a leader | 16,384 | | refused |
 //! | sessions | 10,000 | | the least recently used one expires; unused ones go first if they fill half of the table |
+//! | host name in an address | 253 bytes | | refused |
 //! | HTTP threads | half of the processors, 1 to 4 | `--http-threads` | requests wait |
 //! | log entries before compaction | 10,000 | `--snapshot-count` | a snapshot replaces them |
 //! | any duration in a flag, a scenario or a fault | 24 h | | refused |
@@ -52,7 +53,9 @@
 //! - **Binary data over HTTP.** Keys and values are text there, and bytes everywhere else.
 //! - **Repair of a lost disk.** A server that has lost data exits ([`amnesia`](raftlab_node::amnesia)), and must be
 //!   replaced under a new name.
-//! - **Moving a server to another address.** Add a server with a new name at the new address, and remove the old one.
+//! - **Moving a server to another address.** A server that is known by a host name may get another IP address: its
+//!   peers look the name up every 3 s. For another host name or port, or if it is known by its IP address, add a server
+//!   with a new name at the new address, and remove the old one.
 
 pub mod http;
 pub mod process;

@@ -5,6 +5,7 @@
 //! | core | takes all inputs that wait, steps the Raft core with each, then sends and writes once for all of them |
 //! | disk | writes and syncs these batches, in order |
 //! | listener | receives datagrams |
+//! | resolver | looks up the host name of a peer, again and again; one thread for each name |
 //!
 //! **Backpressure.** The core thread never waits for another thread's work. Inputs reach it through one bounded
 //! queue. If the queue is full, a client gets an error, and a datagram is dropped, as on any network.
@@ -25,6 +26,7 @@ mod incarnation;
 mod initial_members;
 mod inputs;
 mod probe;
+mod resolver;
 mod shared;
 mod transport;
 
@@ -78,8 +80,12 @@ pub struct Options {
     pub config: Config,
     /// Addresses of other servers, as far as flags name them.
     pub peers: Peers,
-    /// Addresses of this server, for other servers and for clients.
+    /// Addresses that this server advertises, for other servers and for clients.
     pub address: Address,
+    /// Address to listen on for other servers.
+    pub listen_peer: SocketAddr,
+    /// Address on which the caller listens for clients, if it does. Fault injection needs a loopback address.
+    pub listen_http: Option<SocketAddr>,
     /// Data directory.
     pub data_dir: PathBuf,
     /// Directory of the log; `log` in the data directory if absent.
@@ -178,8 +184,8 @@ impl Process {
     ///
     /// Returns an error if the log, the key or a directory cannot be used, or the address is taken.
     pub fn start(options: Options) -> Result<Process, StartError> {
-        let (own, listen) = (options.config.id(), options.address.peer);
-        let mut all = [Some(listen), options.address.http].into_iter().flatten();
+        let (own, listen) = (options.config.id(), options.listen_peer);
+        let mut all = [Some(listen), options.listen_http].into_iter().flatten();
         if let Some(exposed) = all.find(|address| options.chaos && !address.ip().is_loopback()) {
             return Err(StartError::ChaosExposed(exposed));
         }

@@ -84,7 +84,7 @@ fn run(flags: &Flags) -> Result<(), Failure> {
     let listener = TcpListener::bind(http_address)
         .map_err(io(&format!("cannot listen for clients on {http_address}")))?;
     let options = flags.options()?;
-    let (cluster, server, address) = (options.cluster, options.config.id(), options.address);
+    let (cluster, server) = (options.cluster, options.config.id());
     let server_cell =
         stop_when_asked(server, flags.until_stdin_closes).map_err(io("cannot handle signals"))?;
     log_panics(server);
@@ -92,7 +92,7 @@ fn run(flags: &Flags) -> Result<(), Failure> {
     let recovery = process.recovery();
     info!(
         "{server} listens for servers on {} and for clients on {http_address}; recovered {recovery}",
-        address.peer
+        flags.listen_peer
     );
     let _ = server_cell.set(process.handle().clone());
     let app = App { handle: process.handle().clone(), cluster, access };

@@ -52,6 +52,31 @@ fn loopback_is_not_advertised_to_other_machines() {
 }
 
 #[test]
+fn the_advertised_addresses_may_differ_from_those_to_listen_on() {
+    let advertised = |more: &str| {
+        let address = flags(more).options().unwrap().address;
+        format!("{} {}", address.peer, address.http.unwrap())
+    };
+    let relayed = "--initial-cluster n1=127.0.0.1:8001 --advertise-peer 127.0.0.1:8001";
+    assert_eq!(advertised(relayed), "127.0.0.1:8001 127.0.0.1:9001");
+    let named =
+        "--listen-peer 0.0.0.0:7001 --listen-http [::]:9001 --insecure --initial-cluster n1=raft-1:7001";
+    assert_eq!(advertised(named), "raft-1:7001 raft-1:9001");
+    assert_eq!(advertised(&format!("{named} --advertise-peer [::1]:1")), "[::1]:1 [::1]:9001");
+    assert_eq!(flags(named).access().unwrap().hosts, ["raft-1"]);
+    assert_eq!(flags(&format!("{named} --advertise-http proxy:443")).access().unwrap().hosts, ["proxy"]);
+}
+
+#[test]
+fn an_unspecified_address_is_never_advertised() {
+    let joins = "--initial-cluster n2=raft-2:7001 --initial-cluster-state existing";
+    wording(refused(&format!("{joins} --listen-peer 0.0.0.0:7001")));
+    for flag in ["--advertise-peer 0.0.0.0:7001", "--advertise-http [::]:9001", "--advertise-peer raft-1"] {
+        wording(parse(&format!("{joins} {flag}")).unwrap_err());
+    }
+}
+
+#[test]
 fn each_token_has_its_own_cluster_id() {
     assert_ne!(cluster_id("a"), cluster_id("b"));
 }

@@ -6,6 +6,7 @@ mod flags;
 mod guard;
 mod limits;
 mod lost_data;
+mod names;
 mod process;
 mod program;
 mod refusals;

@@ -38,6 +38,8 @@ fn options(id: u64, peers: &Peers, dir: &Path, disk_io: DiskIo, incarnation: u64
         config: config.with_max_chunk(limits.chunk_bytes_max()).unwrap(),
         peers: peers.clone(),
         address: peers.get(NodeId(id)).unwrap(),
+        listen_peer: peers.get(NodeId(id)).unwrap().peer.socket_addr().unwrap(),
+        listen_http: None,
         data_dir: dir.join(id.to_string()),
         wal_dir: None,
         key_file: dir.join("key"),
@@ -61,7 +63,7 @@ impl Cluster {
         let dir = parent.join(format!("raftlab-process-{name}-{}", std::process::id()));
         let mut peers = Peers::default();
         for id in 1..=3 {
-            peers.insert(NodeId(id), Address { peer: crate::support::free_udp(), http: None });
+            peers.insert(NodeId(id), Address { peer: crate::support::free_udp().into(), http: None });
         }
         let mut cluster = Cluster { dir, peers, running: vec![None, None, None], disk_io, snapshot_entries };
         (1..=3).for_each(|id| cluster.start_one(id, 1));
@@ -182,15 +184,16 @@ fn a_counter_survives_restarts_with_a_log_in_memory() {
 fn a_failed_start_reports_the_reason() {
     let dir = std::env::temp_dir().join(format!("raftlab-process-bad-{}", std::process::id()));
     let mut peers = Peers::default();
-    peers.insert(NodeId(1), Address { peer: crate::support::free_udp(), http: None });
+    peers.insert(NodeId(1), Address { peer: crate::support::free_udp().into(), http: None });
     let start = |options| Process::start(options).map(drop).unwrap_err();
     let process = Process::start(options(1, &peers, &dir, DiskIo::Parallel, 1)).unwrap();
     let taken = start(options(1, &peers, &dir, DiskIo::Parallel, 2)).to_string();
     wording(&taken);
     let elsewhere = start(options(1, &peers, &dir.join("other"), DiskIo::Parallel, 2)).to_string();
     wording(&elsewhere);
-    let everywhere = Address { peer: "0.0.0.0:7001".parse().unwrap(), http: None };
-    let open = Options { address: everywhere, ..options(1, &peers, &dir.join("new"), DiskIo::Parallel, 2) };
+    let everywhere = "0.0.0.0:7001".parse().unwrap();
+    let open =
+        Options { listen_peer: everywhere, ..options(1, &peers, &dir.join("new"), DiskIo::Parallel, 2) };
     assert!(
         matches!(start(open), StartError::Key(KeyError::Missing(_))),
         "other servers would not get a new key"
@@ -209,7 +212,7 @@ fn a_failed_start_reports_the_reason() {
 fn incarnations_grow_even_if_the_clock_goes_back() {
     let dir = std::env::temp_dir().join(format!("raftlab-process-incarnation-{}", std::process::id()));
     let mut peers = Peers::default();
-    peers.insert(NodeId(1), Address { peer: crate::support::free_udp(), http: None });
+    peers.insert(NodeId(1), Address { peer: crate::support::free_udp().into(), http: None });
     let file = dir.join("1/incarnation");
     let start = || Process::start(options(1, &peers, &dir, DiskIo::Parallel, 1));
     let next = || {
@@ -238,7 +241,7 @@ fn no_wake_up_is_lost() {
     let dir = Path::new("/dev/shm").join(format!("raftlab-process-wakes-{}", std::process::id()));
     let address = crate::support::free_udp();
     let mut peers = Peers::default();
-    peers.insert(NodeId(1), Address { peer: address, http: None });
+    peers.insert(NodeId(1), Address { peer: address.into(), http: None });
     let mut options = options(1, &peers, &dir, DiskIo::Parallel, 1);
     // No timer wakes up the thread.
     options.settings.timing = Timing::new(Span(3_600_000_000), Span(36_000_000_000)).unwrap();
@@ -278,7 +281,7 @@ fn the_address_of_an_unknown_server_is_learned_from_its_datagrams() {
     let dir = std::env::temp_dir().join(format!("raftlab-process-unknown-{}", std::process::id()));
     let mut peers = Peers::default();
     for server in [1, 2] {
-        peers.insert(NodeId(server), Address { peer: crate::support::free_udp(), http: None });
+        peers.insert(NodeId(server), Address { peer: crate::support::free_udp().into(), http: None });
     }
     let mut options = [1, 2].map(|id| options(id, &peers, &dir, DiskIo::Parallel, 1));
     options[0].peers = Peers::default();
@@ -299,7 +302,7 @@ fn the_address_of_an_unknown_server_is_learned_from_its_datagrams() {
 fn waiting_clients_are_released_when_the_server_stops() {
     let dir = std::env::temp_dir().join(format!("raftlab-process-ends-{}", std::process::id()));
     let mut peers = Peers::default();
-    peers.insert(NodeId(1), Address { peer: crate::support::free_udp(), http: None });
+    peers.insert(NodeId(1), Address { peer: crate::support::free_udp().into(), http: None });
     let options = Options { chaos: true, ..options(1, &peers, &dir, DiskIo::Parallel, 1) };
     let process = Process::start(options).unwrap();
     let handle = process.handle().clone();

@@ -82,7 +82,7 @@ fn invalid_flags_and_files_are_reported_with_an_exit_code() {
     assert_eq!(code, Some(74), "{stderr}");
     wording(error(&stderr));
     let missing = dir.join("missing");
-    let everywhere = ["--listen-peer", "0.0.0.0:7001", "--initial-cluster", "n1=0.0.0.0:7001"];
+    let everywhere = ["--listen-peer", "0.0.0.0:7001", "--initial-cluster", "n1=localhost:7001"];
     let exposed = [&everywhere[..], &["--cluster-key-file", missing.to_str().unwrap()]].concat();
     check_refused(&exposed, 74);
     check_refused(&["--listen-http", "0.0.0.0:9001"], 2);

@@ -78,7 +78,7 @@ impl System for Node {
         for (name, Server { peer, http, .. }) in
             processes.servers().iter().filter(|(name, _)| server.knows.contains(name))
         {
-            peers.insert(*name, Address { peer: *peer, http: Some(*http) });
+            peers.insert(*name, Address { peer: (*peer).into(), http: Some((*http).into()) });
         }
         let state = if server.is_initial_voter { "new" } else { "existing" };
         let mut arguments = vec!["server".to_string(), "--chaos".into(), "--until-stdin-closes".into()];
@@ -238,7 +238,11 @@ fn member_request<S: System>(processes: &Processes<S>, proposal: Proposal) -> Re
     Ok(match proposal {
         Proposal::Add(name) => {
             let server = processes.server(name)?;
-            MemberRequest::AddLearner { server: name.to_string(), peer: server.peer, http: Some(server.http) }
+            MemberRequest::AddLearner {
+                server: name.to_string(),
+                peer: server.peer.into(),
+                http: Some(server.http.into()),
+            }
         }
         Proposal::Promote(name) => MemberRequest::Promote { server: name.to_string() },
         Proposal::Remove(name) => MemberRequest::Remove { server: name.to_string() },

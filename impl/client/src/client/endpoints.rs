@@ -1,6 +1,9 @@
 //! Client addresses of servers, as people write them.
 
 use std::net::{SocketAddr, ToSocketAddrs};
+use std::time::Duration;
+
+use raftlab_node::peers::HostPort;
 
 /// Reason why a list of endpoints is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -35,13 +38,25 @@ pub fn endpoints(text: &str) -> Result<Vec<SocketAddr>, EndpointError> {
         }
         let address = endpoint.strip_prefix("http://").unwrap_or(endpoint).trim_end_matches('/');
         let all: Vec<_> = address.to_socket_addrs().map_err(|error| malformed(error.to_string()))?.collect();
-        // `localhost` can be IPv4 or IPv6, and servers usually listen on 127.0.0.1.
-        let chosen = all.iter().find(|address| address.is_ipv4()).or(all.first());
-        let chosen = chosen.filter(|address| address.port() != 0);
-        let chosen = *chosen.ok_or_else(|| malformed("the port must not be 0".to_string()))?;
+        let chosen = choose(&all).filter(|address| address.port() != 0);
+        let chosen = chosen.ok_or_else(|| malformed("the port must not be 0".to_string()))?;
         if !found.contains(&chosen) {
             found.push(chosen);
         }
     }
     if found.is_empty() { Err(EndpointError::Empty) } else { Ok(found) }
+}
+
+/// Resolves an address that a server has named. Returns `None` if that fails, or takes longer than `timeout`.
+pub async fn resolve(address: &HostPort, timeout: Duration) -> Option<SocketAddr> {
+    if let Some(address) = address.socket_addr() {
+        return Some(address);
+    }
+    let found = tokio::time::timeout(timeout, tokio::net::lookup_host(address.to_string())).await;
+    choose(&found.ok()?.ok()?.collect::<Vec<_>>())
+}
+
+/// Prefers IPv4: `localhost` can be IPv4 or IPv6, and servers usually listen on 127.0.0.1.
+fn choose(all: &[SocketAddr]) -> Option<SocketAddr> {
+    all.iter().find(|address| address.is_ipv4()).or(all.first()).copied()
 }

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use raftlab_node::api::Code;
+use raftlab_node::peers::HostPort;
 
 /// Error of a request that may change something. Together with success, these are all possible outcomes.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -53,7 +54,7 @@ pub enum Reason {
         /// Error message, for people.
         error: String,
         /// Client address of the leader, if the server named it.
-        leader: Option<SocketAddr>,
+        leader: Option<HostPort>,
     },
     /// The response is not one of the server's API.
     #[error(

@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep_until};
 
 use super::connection::{BODY_BYTES_MAX, Connection, HttpRequest};
 use super::outcome::{Reason, RequestError};
-use super::{Client, SERVERS_MAX};
+use super::{Client, SERVERS_MAX, resolve};
 
 /// Extra time that the client waits beyond the server's timeout, so that the server's timeout error can still arrive.
 const GRACE: Duration = Duration::from_millis(100);
@@ -54,7 +54,8 @@ impl Client {
             let may_be_done =
                 request.is_change && reason.may_be_done() && reason.code() != Some(Code::Expired);
             let is_final = reason.is_final() || may_be_done && !request.can_retry;
-            let failed = FailedAttempt { may_be_done, is_final, next: self.next_server(&reason) };
+            let next = self.next_server(&reason, deadline).await;
+            let failed = FailedAttempt { may_be_done, is_final, next };
             let mut step = self.retry.fail(failed, self.servers.len(), since(Instant::now()), &mut self.rng);
             let reason = match reported.take() {
                 Some(reported) if !is_final && reason.rank() < reported.rank() => reported,
@@ -73,12 +74,16 @@ impl Client {
     }
 
     /// Returns the server for the attempt after one that failed for this reason.
-    fn next_server(&mut self, reason: &Reason) -> NextServer {
+    async fn next_server(&mut self, reason: &Reason, deadline: Instant) -> NextServer {
         match reason {
             Reason::ErrorResponse { code: Code::Busy, .. } => NextServer::Overloaded,
             Reason::ErrorResponse { code: Code::Replaced, .. } => NextServer::Same,
             reason if reason.is_final() => NextServer::Same,
-            Reason::ErrorResponse { code: Code::NotLeader, leader: Some(leader), .. } => self.leader(*leader),
+            Reason::ErrorResponse { code: Code::NotLeader, leader: Some(leader), .. } => {
+                // A slow lookup must leave time to try the known servers.
+                let timeout = deadline.saturating_duration_since(Instant::now()) / 2;
+                resolve(leader, timeout).await.map_or(NextServer::Following, |leader| self.leader(leader))
+            }
             _ => NextServer::Following,
         }
     }

@@ -1,12 +1,11 @@
 //! Command line arguments of `raftlab client`.
 
-use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{ArgGroup, Args, Parser, Subcommand, ValueEnum};
 use raftlab_node::api::Consistency;
-use raftlab_node::peers::{PeersError, server_name};
+use raftlab_node::peers::{HostPort, PeersError, server_name};
 use raftlab_units::duration;
 
 /// Read, write and administer a raftlab cluster
@@ -171,12 +170,12 @@ pub struct AddArgs {
     /// Name of the new server, such as n4
     #[arg(value_parser = name)]
     pub server: String,
-    /// Address at which the new server listens for other servers (its --listen-peer)
-    #[arg(long, value_name = "ADDRESS")]
-    pub peer: SocketAddr,
-    /// Address at which the new server listens for clients (its --listen-http)
-    #[arg(long, value_name = "ADDRESS")]
-    pub http: Option<SocketAddr>,
+    /// Address at which other servers reach the new server (its --advertise-peer or --listen-peer)
+    #[arg(long, value_name = "HOST:PORT")]
+    pub peer: HostPort,
+    /// Address at which clients reach the new server (its --advertise-http or --listen-http)
+    #[arg(long, value_name = "HOST:PORT")]
+    pub http: Option<HostPort>,
     /// Keep the server a learner, which does not vote
     #[arg(long)]
     pub learner: bool,

@@ -11,7 +11,7 @@ use raftlab_units::{Failure, exit};
 use serde_json::{Value, json};
 
 use super::Context;
-use crate::client::{Reason, Server};
+use crate::client::{Reason, Server, resolve};
 
 /// Client address of a server, or only its name if the address is unknown.
 type ServerAddress = Result<SocketAddr, String>;
@@ -102,9 +102,15 @@ impl Context<'_> {
             async |address: &SocketAddr| Some((self.server(*address).status().await.ok()?.server, *address));
         let known: BTreeMap<_, _> =
             join_all(self.endpoints.iter().map(name)).await.into_iter().flatten().collect();
-        let address =
-            |member: Member| member.http.or(known.get(&member.server).copied()).ok_or(member.server);
-        Ok(members.into_iter().map(address).collect())
+        let address = async |member: Member| {
+            self.client_address(&member).await.or(known.get(&member.server).copied()).ok_or(member.server)
+        };
+        Ok(join_all(members.into_iter().map(address)).await)
+    }
+
+    /// Returns the client address of a member, if it is known and resolves.
+    pub async fn client_address(&self, member: &Member) -> Option<SocketAddr> {
+        resolve(member.http.as_ref()?, self.flags.timeout).await
     }
 
     /// Returns the members of the cluster, from the first endpoint that responds.

@@ -1,9 +1,9 @@
 //! `member` and `move-leader`: membership and leadership.
 
-use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use raftlab_node::api::{Member, MemberRequest, Members, Standing};
+use raftlab_node::peers::HostPort;
 use raftlab_units::Failure;
 use serde_json::json;
 
@@ -26,7 +26,7 @@ impl Context<'_> {
             MemberCommand::Remove { server } => client.change(&MemberRequest::Remove { server }).await?,
         };
         let address =
-            |address: &Option<SocketAddr>| address.map_or("unknown".into(), |known| known.to_string());
+            |address: &Option<HostPort>| address.as_ref().map_or("unknown".into(), HostPort::to_string);
         let row = |Member { server, standing, peer, http }: &Member| {
             vec![server.clone(), standing.to_string(), address(peer), address(http)]
         };
@@ -38,26 +38,27 @@ impl Context<'_> {
 
     /// Adds a server as a learner, and promotes it when it has caught up.
     async fn add(&mut self, client: &mut Client, args: &AddArgs) -> Result<Members, Failure> {
-        let AddArgs { ref server, peer, http, learner, wait } = *args;
-        let members =
-            match client.change(&MemberRequest::AddLearner { server: server.clone(), peer, http }).await {
-                Ok(members) => members,
-                // The request had no effect, and no promotion follows.
-                Err(failure @ RequestError::NotDone(_)) if learner => return Err(failure.into()),
-                // The server may be a learner despite the error: this request may have taken effect, or an earlier
-                // `member add` ended before the promotion. Then continue with the promotion.
-                Err(failure) => {
-                    let is_added = |member: &Member| {
-                        (&member.server, member.standing, member.peer)
-                            == (server, Standing::Learner, Some(peer))
-                    };
-                    let members = self.server(client.server()).members().await.ok();
-                    let members =
-                        members.filter(|members| members.members.iter().any(is_added)).ok_or(failure)?;
-                    self.note(&format!("{server} is already a learner"));
-                    members
-                }
-            };
+        let AddArgs { ref server, ref peer, ref http, learner, wait } = *args;
+        let request =
+            MemberRequest::AddLearner { server: server.clone(), peer: peer.clone(), http: http.clone() };
+        let members = match client.change(&request).await {
+            Ok(members) => members,
+            // The request had no effect, and no promotion follows.
+            Err(failure @ RequestError::NotDone(_)) if learner => return Err(failure.into()),
+            // The server may be a learner despite the error: this request may have taken effect, or an earlier
+            // `member add` ended before the promotion. Then continue with the promotion.
+            Err(failure) => {
+                let is_added = |member: &Member| {
+                    (&member.server, member.standing, member.peer.as_ref())
+                        == (server, Standing::Learner, Some(peer))
+                };
+                let members = self.server(client.server()).members().await.ok();
+                let members =
+                    members.filter(|members| members.members.iter().any(is_added)).ok_or(failure)?;
+                self.note(&format!("{server} is already a learner"));
+                members
+            }
+        };
         if learner {
             return Ok(members);
         }
@@ -91,7 +92,10 @@ impl Context<'_> {
         let (mut client, timeout) = (self.client()?, self.flags.timeout);
         let members = client.change(&MemberRequest::MoveLeader { to: to.clone() }).await?.members;
         // The new leader is the first to know that it leads.
-        let new_leader = members.iter().find(|member| member.server == to).and_then(|member| member.http);
+        let new_leader = match members.iter().find(|member| member.server == to) {
+            Some(member) => self.client_address(member).await,
+            None => None,
+        };
         let (mut server, deadline) =
             (self.server(new_leader.unwrap_or(client.server())), Instant::now() + timeout);
         loop {

@@ -8,7 +8,7 @@ use raftlab_core::{Index, NodeId, Request};
 use serde::{Deserialize, Serialize};
 
 use super::{Pair, Shard};
-use crate::peers::Address;
+use crate::peers::{Address, HostPort};
 
 /// Version of the command format.
 const FORMAT: u8 = 1;
@@ -50,7 +50,7 @@ pub enum Command {
 }
 
 /// Part of a membership change that the store records.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MemberChange {
     /// A server with these addresses is added.
     Add(NodeId, Address),
@@ -129,7 +129,10 @@ impl Command {
                 let len = |bytes: &Option<Bytes>| bytes.as_ref().map_or(0, |bytes| bytes.0.len());
                 key.0.len() + len(expected) + len(value)
             }
-            Command::Open | Command::Note { .. } | Command::Prepare(_) => 0,
+            Command::Note { address, .. } | Command::Prepare(MemberChange::Add(_, address)) => {
+                address.http.iter().chain([&address.peer]).filter_map(HostPort::name).map(str::len).sum()
+            }
+            Command::Open | Command::Prepare(MemberChange::Remove(_)) => 0,
         };
         AROUND_BYTES_MAX + bytes
     }

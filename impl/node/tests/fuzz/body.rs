@@ -30,7 +30,7 @@ const VALID: &[&str] = &[
     r#"{"code":"not_leader","error":"it does not lead","leader":"n2","leader_http":"127.0.0.1:9002"}"#,
     r#"{"quorum":2,"tolerates":1,"members":[{"server":"n1","standing":"voter","peer":null,"http":null}]}"#,
     r#"{"unix_us":1,"server":"n1","term":2,"kind":"role","from":"candidate","to":"leader","reason":"votes"}"#,
-    "n1=127.0.0.1:7001@127.0.0.1:9001,n2=127.0.0.1:7002,n3=[::1]:7003",
+    "n1=127.0.0.1:7001@127.0.0.1:9001,n2=127.0.0.1:7002,n3=[::1]:7003,n4=raft-4.example:7004",
 ];
 
 /// Parses randomly mutated text as each type of HTTP body, and as a list of servers.

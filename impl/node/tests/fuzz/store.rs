@@ -66,8 +66,8 @@ fn request(sequence: u64) -> Request {
 }
 
 fn all() -> Vec<Command> {
-    let address = "127.0.0.1:7004".parse().expect("it is an address");
-    let address = raftlab_node::peers::Address { peer: address, http: Some(address) };
+    let [peer, http] = ["127.0.0.1:7004", "raft-4:9004"].map(|text| text.parse().expect("it is an address"));
+    let address = raftlab_node::peers::Address { peer, http: Some(http) };
     vec![
         Command::Open,
         Command::Execute { request: Some(request(1)), operation: put("k", "v") },

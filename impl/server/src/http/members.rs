@@ -35,7 +35,7 @@ async fn apply(app: &App, request: MemberRequest) -> Result<Index, ErrorResponse
     let (request, successor) = match request {
         MemberRequest::AddLearner { server, peer, http } => {
             let (server, address) = (parse_name(&server)?, Address { peer, http });
-            check_address(&app.handle, server, address)?;
+            check_address(&app.handle, server, &address)?;
             (Request::Add(server, address), None)
         }
         MemberRequest::Promote { server } => (Request::Change(Change::Promote(parse_name(&server)?)), None),
@@ -59,16 +59,17 @@ async fn apply(app: &App, request: MemberRequest) -> Result<Index, ErrorResponse
 fn check_address(
     handle: &Handle,
     server: NodeId,
-    Address { peer, http }: Address,
+    Address { peer, http }: &Address,
 ) -> Result<(), ErrorResponse> {
-    if peer.port() == 0 || peer.ip().is_unspecified() {
-        let message = format!("other servers cannot send to {peer}: give an address such as 10.0.0.4:7001");
+    if let Some(address) = http.iter().chain([peer]).find(|address| !address.is_specific()) {
+        let message = format!("nothing can be sent to {address}: give an address such as 10.0.0.4:7001");
         return Err(error_response(Code::Malformed, message));
     }
     let status = handle.status();
     let clash = status.membership.servers().filter(|other| *other != server).find_map(|other| {
         let used = handle.address_of(other)?;
-        let address = if used.peer == peer { Some(peer) } else { http.filter(|_| used.http == http) };
+        let address =
+            if used.peer == *peer { Some(peer) } else { http.as_ref().filter(|_| used.http == *http) };
         Some(format!("{other} already uses the address {}: choose another one", address?))
     });
     // The members that a follower knows may be outdated. It will send the client to the leader.

@@ -183,7 +183,7 @@ impl Core {
                 self.clients.insert(RequestId(self.request_id), respond);
                 self.step(NodeInput::Request(RequestId(self.request_id), request))?;
             }
-            Input::Amnesia(proof) => return Err(EndError::Amnesia(proof, self.address)),
+            Input::Amnesia(proof) => return Err(EndError::Amnesia(proof, self.address.clone())),
             Input::Snapshot(event) => self.step(event)?,
             Input::Pause(span) => {
                 self.shared.fired.increment(Fault::Pause);
@@ -284,12 +284,12 @@ impl Core {
         let (own, term) = (raft.id(), raft.term());
         if !raft.is_leader()
             || self.address_recorded_in == term
-            || self.node.store().peers().get(own) == Some(self.address)
+            || self.node.store().peers().get(own).as_ref() == Some(&self.address)
         {
             return Ok(());
         }
         self.address_recorded_in = term;
-        let note = Request::Execute(Command::Note { server: own, address: self.address });
+        let note = Request::Execute(Command::Note { server: own, address: self.address.clone() });
         self.step(NodeInput::Request(OWN_REQUEST, note))
     }
 }

@@ -124,7 +124,7 @@ pub enum EndError {
          raftlab client member promote NEW\n\n\
          That needs a majority of intact servers. If there is none, accept the loss:\n\
          start all servers once with --unsafe-forget-peers.",
-        server = .0.server, peer = .1.peer, http = .1.http.map_or(String::new(), |http| format!(" --http {http}"))
+        server = .0.server, peer = .1.peer, http = .1.http.as_ref().map_or(String::new(), |http| format!(" --http {http}"))
     )]
     Amnesia(Amnesia, Address),
     /// The journal cannot be written. The server must stop, because nothing may leave that is not recorded.

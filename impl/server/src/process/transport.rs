@@ -15,16 +15,16 @@ use std::time::Duration;
 use parking_lot::{Condvar, Mutex, RwLock};
 use raftlab_core::{Body, Message, NodeId, Span, Time};
 use raftlab_node::chaos::Delivery;
-use raftlab_node::peers::{Address, Peers};
+use raftlab_node::peers::{Address, HostPort, Peers};
 use raftlab_node::queue::Queue;
 use raftlab_node::traffic::Kind;
 use raftlab_node::wire::{Codec, DATAGRAM_BYTES_MAX, Dropped, InFlight, Received, VERSION, coalesce};
 use raftlab_units::micros;
-use tracing::warn;
+use tracing::{info, warn};
 
 use super::inputs::Inputs;
 use super::shared::Shared;
-use super::{Input, Rejected, STOP_CHECK_INTERVAL};
+use super::{Input, Rejected, STOP_CHECK_INTERVAL, resolver};
 
 /// Addresses of the known servers, shared between threads.
 pub type KnownPeers = Arc<RwLock<Peers>>;
@@ -36,6 +36,8 @@ pub struct Port {
     pub shared: Arc<Shared>,
     codec: Codec,
     pub known: KnownPeers,
+    /// Destination of the datagrams for each server: its known address, resolved. Locked after `known`.
+    routes: RwLock<BTreeMap<NodeId, SocketAddr>>,
     /// Datagrams that a link fault holds back.
     delayed: Mutex<Queue<Datagram>>,
     /// Wakes up the thread that delivers them.
@@ -63,21 +65,43 @@ enum Datagram {
 impl Port {
     /// Returns a port that uses this socket and knows no other server yet.
     pub fn new(socket: UdpSocket, codec: Codec, shared: Arc<Shared>) -> Port {
-        let (known, delayed, delayed_changed) = Default::default();
-        Port { socket, shared, codec, known, delayed, delayed_changed }
+        let (known, routes, delayed, delayed_changed) = Default::default();
+        Port { socket, shared, codec, known, routes, delayed, delayed_changed }
     }
 
-    /// Adds or replaces the addresses of other servers, and greets each server whose address is new.
-    pub fn learn(&self, peers: &Peers) {
+    /// Adds or replaces the addresses of other servers, and greets each server whose address is new. A server
+    /// with a host name is greeted when the name resolves.
+    pub fn learn(self: &Arc<Port>, peers: &Peers) {
         let mut known = self.known.write();
         let is_new = |server| known.get(server).map(|old| old.peer) != peers.get(server).map(|new| new.peer);
         let new: Vec<_> =
             peers.names().filter(|server| *server != self.codec.own() && is_new(*server)).collect();
         known.extend(peers);
+        for (server, Address { peer, .. }) in peers.iter().filter(|(server, _)| new.contains(server)) {
+            match peer.socket_addr() {
+                Some(address) => _ = self.routes.write().insert(server, address),
+                None => resolver::spawn(self, server, peer),
+            }
+        }
         drop(known);
         for server in new {
-            self.greet(server);
+            if self.has_route(server) {
+                self.greet(server);
+            }
         }
+    }
+
+    /// Sends to the first address in `found` from now on, and greets `server` there. Changes nothing if one of them is
+    /// in use already, or if the server no longer has this `name`.
+    pub fn set_resolved(&self, server: NodeId, name: &HostPort, found: &[SocketAddr]) {
+        let (known, mut routes) = (self.known.read(), self.routes.write());
+        let is_current = known.get(server).is_some_and(|known| known.peer == *name);
+        let is_in_use = routes.get(&server).is_some_and(|route| found.contains(route));
+        let Some(address) = found.first().filter(|_| is_current && !is_in_use) else { return };
+        routes.insert(server, *address);
+        drop((routes, known));
+        info!("{name}, the address of {server}, resolves to {address}");
+        self.greet(server);
     }
 
     /// Sends a message now that a link fault holds back, or drops it. `place` selects it: 0 is the oldest to this
@@ -98,13 +122,13 @@ impl Port {
     /// Sends a message, or a greeting if there is none. `datagram` is a buffer that can be reused.
     fn send(&self, to: NodeId, message: Option<Message>, datagram: &mut Vec<u8>) {
         let kind = message.as_ref().map(|message| Kind::of(&message.body));
-        let address = self.known.read().get(to);
+        let address = self.routes.read().get(&to).copied();
         let now = self.shared.micros();
         let claims = self.shared.amnesia().send(to, Time(now));
         let header = self.shared.traffic.next(to, claims, now);
         let encoded = self.codec.encode(to, header, message, datagram);
         match address.filter(|_| encoded.is_some()) {
-            Some(address) => self.send_through_link(to, address.peer, kind, datagram),
+            Some(address) => self.send_through_link(to, address, kind, datagram),
             None if kind.is_some() => self.shared.traffic.unsent(),
             None => {}
         }
@@ -172,10 +196,13 @@ impl Port {
             }
         };
         // The sender may have joined while this server was down. Its address is in a log entry that only the leader
-        // can send, and the leader may be that very server.
-        if !self.knows(received.from) {
+        // can send, and the leader may be that very server. Or its name has not resolved yet.
+        if !self.has_route(received.from) {
             let mut known = self.known.write();
-            known.insert(received.from, Address { peer: source, http: None });
+            if known.get(received.from).is_none() {
+                known.insert(received.from, Address { peer: source.into(), http: None });
+            }
+            self.routes.write().entry(received.from).or_insert(source);
         }
         match self.shared.links.delivery(received.from, false, &self.shared.fired) {
             Delivery::Immediate => return self.accept(received, bytes.len()),
@@ -228,6 +255,10 @@ impl Port {
                  {own}, or correct the clock and restart this server"
             );
         }
+    }
+
+    fn has_route(&self, server: NodeId) -> bool {
+        self.routes.read().contains_key(&server)
     }
 
     fn knows(&self, server: NodeId) -> bool {

@@ -8,7 +8,7 @@ use std::thread;
 use clap::error::ErrorKind;
 use clap::{Arg, ArgMatches, Args, Command, CommandFactory, FromArgMatches, Parser, ValueEnum};
 use raftlab_core::{Config, NodeId, Voters};
-use raftlab_node::peers::{Address, Peers, server_name};
+use raftlab_node::peers::{Address, HostPort, Peers, server_name};
 use raftlab_node::protocol::{FLAGS, MAX_ENTRIES, Protocol};
 use raftlab_node::wire::{Key, Limits};
 use raftlab_units::Failure;
@@ -36,25 +36,30 @@ pub struct Flags {
     /// Directory of the write-ahead log [default: `log` in the data directory]
     #[arg(long, value_name = "DIR")]
     pub wal_dir: Option<PathBuf>,
-    /// Address to listen on for other servers, over UDP
+    /// Address to listen on for other servers, over UDP; 0.0.0.0:PORT for all interfaces
     #[arg(long, value_name = "ADDRESS")]
     pub listen_peer: SocketAddr,
+    /// Address at which other servers reach this one [default: its entry in --initial-cluster, else --listen-peer]
+    #[arg(long, value_name = "HOST:PORT", value_parser = advertised)]
+    pub advertise_peer: Option<HostPort>,
     /// Address to listen on for clients, over HTTP; must be loopback unless --reverse-proxy or --insecure is given
     #[arg(long, value_name = "ADDRESS")]
     pub listen_http: SocketAddr,
-    /// Client address to advertise to the cluster, such as that of a reverse proxy [default: --listen-http]
-    #[arg(long, value_name = "ADDRESS")]
-    pub advertise_http: Option<SocketAddr>,
+    /// Client address to advertise to the cluster, such as that of a reverse proxy [default: --listen-http, with the
+    /// host of --advertise-peer in place of 0.0.0.0]
+    #[arg(long, value_name = "HOST:PORT", value_parser = advertised)]
+    pub advertise_http: Option<HostPort>,
     /// Address of a reverse proxy that authenticates clients; connections from other addresses are refused
     #[arg(long, value_name = "IP")]
     pub reverse_proxy: Option<IpAddr>,
     /// Let every machine that reaches --listen-http read and write, without authentication
     #[arg(long)]
     pub insecure: bool,
-    /// Host names accepted in HTTP requests, besides localhost and IP addresses
+    /// Host names accepted in HTTP requests, besides localhost, IP addresses and the advertised name
     #[arg(long, value_name = "NAME,…", value_delimiter = ',')]
     pub host_whitelist: Vec<String>,
-    /// Initial members of the cluster with their peer addresses; when joining a cluster, some of its current members
+    /// Initial members of the cluster with their peer addresses (host name or IP address, and port); when joining a
+    /// cluster, some of its current members
     #[arg(long, value_name = "n1=ADDRESS,…")]
     pub initial_cluster: Peers,
     /// Bootstrap a new cluster, or join an existing one
@@ -88,7 +93,7 @@ pub struct Flags {
     /// Maximum number of client connections; reduced if the limit on open files does not allow that many
     #[arg(long, default_value_t = CONNECTIONS_MAX, value_name = "N", value_parser = connections)]
     pub max_connections: usize,
-    /// Enable fault injection in links, disk and clock; only with loopback addresses
+    /// Enable fault injection in links, disk and clock; only if the server listens on loopback
     #[arg(long)]
     pub chaos: bool,
     /// Stop when stdin closes: for a supervisor that holds the other end of the pipe
@@ -180,7 +185,9 @@ impl Flags {
             cluster,
             config,
             peers: self.initial_cluster.clone(),
-            address: Address { peer: self.listen_peer, http: self.advertised_http() },
+            address: self.advertised()?,
+            listen_peer: self.listen_peer,
+            listen_http: Some(self.listen_http),
             data_dir: self.data_dir.clone(),
             wal_dir: self.wal_dir.clone(),
             key_file: key_file.ok_or_else(|| Failure::usage(no_home))?,
@@ -209,36 +216,57 @@ impl Flags {
                 self.listen_http
             )));
         }
-        Ok(Access { hosts: self.host_whitelist.clone(), reverse_proxy: self.reverse_proxy })
+        let mut hosts = self.host_whitelist.clone();
+        hosts.extend(self.advertised()?.http.as_ref().and_then(HostPort::name).map(str::to_string));
+        Ok(Access { hosts, reverse_proxy: self.reverse_proxy })
     }
 
-    /// Returns the client address that other servers hand out, if there is one. A loopback address is useful only if
-    /// all servers run on this machine.
-    fn advertised_http(&self) -> Option<SocketAddr> {
-        let is_reachable = !self.listen_http.ip().is_loopback() || self.listen_peer.ip().is_loopback();
-        self.advertise_http.or(is_reachable.then_some(self.listen_http))
+    /// Returns the addresses that this server advertises.
+    fn advertised(&self) -> Result<Address, Failure> {
+        let (peer, listen) = (self.advertised_peer()?, self.listen_http);
+        let http = match &self.advertise_http {
+            Some(http) => Some(http.clone()),
+            None if listen.ip().is_unspecified() => Some(peer.clone().with_port(listen.port())),
+            // A loopback address is useful only if all servers run on this machine.
+            None => (!listen.ip().is_loopback() || peer.is_loopback()).then(|| listen.into()),
+        };
+        Ok(Address { peer, http })
+    }
+
+    fn advertised_peer(&self) -> Result<HostPort, Failure> {
+        if let Some(peer) = &self.advertise_peer {
+            return Ok(peer.clone());
+        }
+        let (name, listen) = (self.name, self.listen_peer);
+        let is_everywhere = listen.ip().is_unspecified();
+        match self.initial_cluster.get(name).map(|own| own.peer) {
+            Some(own) if !is_everywhere && own.socket_addr().is_some_and(|own| own != listen) => {
+                Err(Failure::usage(format!(
+                    "--initial-cluster has {name}={own}, but --listen-peer is {listen}: use the same address for \
+                     both, or set --advertise-peer {own} if that address forwards to this server"
+                )))
+            }
+            Some(own) => Ok(own),
+            None if is_everywhere => Err(Failure::usage(format!(
+                "other servers cannot send to --listen-peer {listen}: set --advertise-peer to this machine's host \
+                 name or IP address, with the port"
+            ))),
+            None => Ok(listen.into()),
+        }
     }
 
     fn initial_config(&self) -> Result<Config, Failure> {
         let (name, cluster) = (self.name, &self.initial_cluster);
         let config = match self.initial_cluster_state {
             ClusterState::Existing => Config::joining(name, MAX_ENTRIES),
-            ClusterState::New => {
-                let own = cluster.get(name).ok_or_else(|| {
-                    Failure::usage(format!(
-                        "--name {name} is not in --initial-cluster {cluster}: add {name}={}, or set \
-                         --initial-cluster-state existing to join an existing cluster",
-                        self.listen_peer
-                    ))
-                })?;
-                if own.peer != self.listen_peer {
-                    return Err(Failure::usage(format!(
-                        "--initial-cluster has {name}={}, but --listen-peer is {}: use the same address for both",
-                        own.peer, self.listen_peer
-                    )));
-                }
-                Config::new(name, Voters::new(cluster.names()), MAX_ENTRIES)
+            ClusterState::New if cluster.get(name).is_none() => {
+                return Err(Failure::usage(format!(
+                    "--name {name} is not in --initial-cluster {cluster}: add {name}={}, or set \
+                     --initial-cluster-state existing to join an existing cluster",
+                    self.advertised_peer().map_or("HOST:PORT".into(), |peer| peer.to_string())
+                )));
             }
+            ClusterState::New => Config::new(name, Voters::new(cluster.names()), MAX_ENTRIES),
         };
         config.map_err(|error| Failure::usage(error.to_string()))
     }
@@ -279,6 +307,12 @@ pub fn cluster_id(token: &str) -> u128 {
 /// Returns the default number of HTTP threads. More would only compete with the core thread for processors.
 fn http_threads() -> usize {
     thread::available_parallelism().map_or(1, usize::from).div_ceil(2).clamp(1, HTTP_THREADS_MAX)
+}
+
+fn advertised(text: &str) -> Result<HostPort, String> {
+    let address = text.parse::<HostPort>().map_err(|error| error.to_string())?;
+    let advice = "nothing can be sent there: give the host name or IP address of this machine, and a port other than 0";
+    address.is_specific().then_some(address).ok_or_else(|| advice.into())
 }
 
 fn threads(text: &str) -> Result<usize, String> {

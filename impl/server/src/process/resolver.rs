@@ -1,0 +1,73 @@
+//! Lookups of the host names of peers.
+//!
+//! A lookup can take many seconds, so each name has a thread that nothing waits for, not even the end of the process.
+//! A name may not resolve yet, because the peer's container is not up. It may also get another IP address later. So
+//! lookups are repeated, and after a failure the last IP address stays in use.
+
+use std::io;
+use std::net::{SocketAddr, ToSocketAddrs};
+use std::sync::{Arc, Weak};
+use std::thread;
+use std::time::Duration;
+
+use raftlab_core::NodeId;
+use raftlab_node::peers::HostPort;
+use tracing::warn;
+
+use super::transport::Port;
+
+/// Time between two lookups of a name that resolves.
+const REFRESH_INTERVAL: Duration = Duration::from_secs(3);
+
+/// Time after the first failed lookup. It doubles with each failure, up to [`REFRESH_INTERVAL`].
+const BACKOFF_MIN: Duration = Duration::from_millis(100);
+
+/// Starts a thread that tells `port` the IP address of `server`, until the server gets another address than `name`, or
+/// the process ends.
+pub fn spawn(port: &Arc<Port>, server: NodeId, name: HostPort) {
+    let is_ipv6 = port.socket.local_addr().is_ok_and(|own| own.is_ipv6());
+    // The socket must close when the server ends, even during a lookup.
+    let port = Arc::downgrade(port);
+    thread::spawn(move || follow(&port, server, &name, is_ipv6));
+}
+
+fn follow(port: &Weak<Port>, server: NodeId, name: &HostPort, is_ipv6: bool) -> Option<()> {
+    let current = || {
+        port.upgrade().filter(|port| port.known.read().get(server).is_some_and(|known| known.peer == *name))
+    };
+    let mut backoff = None;
+    loop {
+        // The addresses of removed servers stay known. A server that is still joining needs all addresses.
+        let status = current()?.shared.status();
+        let is_member = |wanted| status.membership.servers().any(|member| member == wanted);
+        if is_member(status.server) && !is_member(server) {
+            thread::sleep(BACKOFF_MIN);
+            continue;
+        }
+        backoff = match look_up(name, is_ipv6) {
+            Ok(found) => {
+                current()?.set_resolved(server, name, &found);
+                None
+            }
+            Err(error) if backoff.is_none() => {
+                warn!(
+                    "cannot resolve {name}, the address of {server}: {error}. Trying again until it resolves"
+                );
+                Some(BACKOFF_MIN)
+            }
+            Err(_) => backoff.map(|backoff| REFRESH_INTERVAL.min(backoff * 2)),
+        };
+        thread::sleep(backoff.unwrap_or(REFRESH_INTERVAL));
+    }
+}
+
+/// Returns the addresses of `name` in the socket's family: at least one.
+fn look_up(name: &HostPort, is_ipv6: bool) -> io::Result<Vec<SocketAddr>> {
+    let found: Vec<_> =
+        name.to_string().to_socket_addrs()?.filter(|found| found.is_ipv6() == is_ipv6).collect();
+    if found.is_empty() {
+        let version = if is_ipv6 { 6 } else { 4 };
+        return Err(io::Error::other(format!("it has no IPv{version} address, which --listen-peer needs")));
+    }
+    Ok(found)
+}

@@ -1,5 +1,6 @@
 /*
- * Raft for Spin: three servers, the set network and no crash, as `check` explores them with one entry a message.
+ * Raft for Spin: three servers, the set network and no crash, as `check` explores them with one entry a message and a
+ * window of one message.
  *
  * It is written for comparison: the protocol of impl/core, and the properties of Figure 3 of the paper, in the language
  * of another model checker. Bounds are macros:
@@ -10,9 +11,11 @@
  *   -DNO_OWN_TERM_CHECK   a leader commits by counting replicas whatever the entry's term (Figure 8)
  *   -DONE_STEP            an event is one transition: a larger program, in which breadth-first finds the fewest events
  *
- * What is the same as in the core. A leader starts its term with a no-op. AppendEntries carry one entry and are sent at
- * an election, at a proposal and for every answer that leaves a follower behind; there are no heartbeats and no
- * retries. A rejection carries the conflict hint (term and index), and nextIndex goes back by it; nothing of that is
+ * What is the same as in the core. A leader starts its term with a no-op. AppendEntries carry one entry. The leader
+ * probes each follower at its election and after a rejection. Once a follower has accepted, the leader advances nextIndex
+ * when it sends, and sends the next entry when that one is acknowledged. It notes which followers lack its commitIndex.
+ * There are no heartbeats, no retries and no commit timer.
+ * A rejection carries the conflict hint (term and index), and nextIndex goes back by it; nothing of that is
  * simplified. A request of an older term is answered with the newer term alone. Every message that was ever sent may
  * arrive at any time, again or never. Writes are durable within the step that makes them.
  *
@@ -28,8 +31,9 @@
  *   AppendEntries   a term has one leader, whose log only grows: one bit by term, receiver, index and leaderCommit, and
  *                   once for each term the part of the leader's log that is under way
  *   replies         they matter to a server only in its present role and term, and are dead for ever after: bits at the
- *                   receiver, cleared when they die. A rejection that lives answers the one request that nextIndex
- *                   stands for, so there is one at a time; an assertion says so
+ *                   receiver, cleared when they die. A rejection lives until matchIndex reaches its prevLogIndex.
+ *                   Its hint is an entry of the leader's log, which takes a bit, or else the one entry that the follower
+ *                   had there when the term began; an assertion says so
  *
  * The same replies are taken for dead as in model/raft/src/dead.rs, and the same history is kept. So this model has the
  * states of `check`, one for one.
@@ -52,6 +56,13 @@
 
 /* The longest log: a no-op for each term, and all proposals. */
 #define LONGEST (TERMS + PROPOSALS)
+
+/* The highest prevLogIndex. */
+#if LONGEST > 1
+#define PREVS (LONGEST - 1)
+#else
+#define PREVS 1
+#endif
 
 #if TERMS < 1 || PROPOSALS < 0 || LONGEST > 5
 #error "1 term or more, and terms and proposals together 5 at most: the encoding has no more bits"
@@ -97,9 +108,12 @@ typedef Peer {
   unsigned next : 3;        /* nextIndex, as leader */
   unsigned matched : 3;     /* matchIndex, as leader */
   unsigned accepted : 6;    /* bit i: AppendEntries accepted up to index i, of this term and above matchIndex */
-  unsigned refused : 6;     /* 1 + the hint of the rejection of prevLogIndex = nextIndex - 1; 0: there is none */
+  unsigned pipelined : 1;   /* as leader: 0 while it probes */
+  unsigned lacks : 1;       /* as leader: commitIndex has advanced since the last AppendEntries */
   unsigned granted : 1;     /* a vote in this candidacy */
-  unsigned newer : 6        /* bit t: a request was of an older term, the other is in t, above this server's term */
+  unsigned newer : 6;       /* bit t: a request was of an older term, the other is in t, above this server's term */
+  /* Rejections of prevLogIndex 1, 2 and so on. Bit 6 + i: the hint is the leader's entry i. Below: 1 + another hint. */
+  short refused[PREVS]
 }
 
 typedef Server {
@@ -126,7 +140,7 @@ typedef Term {
 Server s[N];
 Term terms[TERMS];
 byte pick;                  /* the AppendEntries that is about to be delivered, 0 between steps */
-byte h, i, c, j, p, e;        /* scratch, 0 between steps */
+byte h, i, c, j, p, e, r;   /* scratch, 0 between steps */
 
 #ifdef TIMEOUTS
 byte timeouts;
@@ -185,12 +199,23 @@ inline committed_for_good(k) {
 
 /* ---- steps ---- */
 
+/* Rejections of an index that the follower has acknowledged are dead. */
+inline forget_refused(k, index) {
+  do
+  :: r < PREVS && r < index -> me.peer[k].refused[r] = 0; r++
+  :: else -> break
+  od;
+  r = 0
+}
+
 /* Replies to a role that is over are dead. */
 inline forget(k) {
   me.peer[k].next = 0;
   me.peer[k].matched = 0;
   me.peer[k].accepted = 0;
-  me.peer[k].refused = 0;
+  me.peer[k].pipelined = 0;
+  me.peer[k].lacks = 0;
+  forget_refused(k, PREVS);
   me.peer[k].granted = 0
 }
 
@@ -223,15 +248,24 @@ inline commit_to(index) {
 inline send_entry(k) {
   h = me.peer[k].next;
   in(me.term).entries = in(me.term).entries | (me.log & UP_TO(h) & ~(UP_TO(h - 1) >> BITS));
-  in(me.term).append[OTHER(k)] = in(me.term).append[OTHER(k)] | (1 << ((h - 1) * COMMITS + me.commit))
+  in(me.term).append[OTHER(k)] = in(me.term).append[OTHER(k)] | (1 << ((h - 1) * COMMITS + me.commit));
+  me.peer[k].lacks = 0
+}
+
+/* The next entry, to a follower that has acknowledged all that it was sent (dissertation 10.2.2). */
+inline fill_window(k) {
+  if
+  :: me.peer[k].pipelined && me.peer[k].next <= me.length && me.peer[k].next == me.peer[k].matched + 1 ->
+     send_entry(k);
+     me.peer[k].next++
+  :: else
+  fi
 }
 
 inline append_own() {
   me.length++;
   me.log = me.log | (me.term << (me.length * BITS));
-  log_matching();
-  send_entry(0);
-  send_entry(1)
+  log_matching()
 }
 
 /* The election timer runs out (§5.2). */
@@ -249,7 +283,9 @@ inline campaign() {
 inline propose() {
   printf("propose n%d\n", NAME);
   me.proposed++;
-  append_own()
+  append_own();
+  fill_window(0);
+  fill_window(1)
 }
 
 /* A vote for a candidate: with its own a majority of three. It leads, and appends a no-op (§5.2, §8). */
@@ -263,6 +299,8 @@ inline vote_reply(k) {
   me.peer[0].next = me.length + 1;
   me.peer[1].next = me.length + 1;
   append_own();
+  send_entry(0);
+  send_entry(1);
   holds_what_is_committed(0);
   holds_what_is_committed(1)
 }
@@ -322,11 +360,11 @@ inline newer_term(k, t) {
 /* Does the leader of t still lead, and what does it know of this server? */
 #define LEADS(t)       (s[in(t).leader - 1].role == LEADER && s[in(t).leader - 1].term == t)
 #define KNOWN_TO(t)    s[in(t).leader - 1].peer[SLOT(_pid, in(t).leader - 1)]
+#define REFUSED(t, i)  KNOWN_TO(t).refused[(i) - 2]
 #define HAS(t, i)      (TERM_AT(me.log, i) == TERM_AT(in(t).entries, i))
 #define MIN(a, b)      (a < b -> a : b)
 #define LIVE_ACCEPT(t, i) (LEADS(t) && (i) > KNOWN_TO(t).matched && ((KNOWN_TO(t).accepted >> (i)) & 1) == 0)
-#define LIVE_REFUSE(t, i) \
-  (LEADS(t) && (i) == KNOWN_TO(t).next && (i) - 1 > KNOWN_TO(t).matched && KNOWN_TO(t).refused == 0)
+#define LIVE_REFUSE(t, i) (LEADS(t) && (i) - 1 > KNOWN_TO(t).matched)
 
 /* Would AppendEntries of term t with the entry at i change anything? */
 #define MATTERS(t, i, upto) \
@@ -373,10 +411,14 @@ inline append_entries(t, upto) {
         :: else -> break
         od;
         e = 1 + POSITION(TERM_AT(me.log, h), h);
-        assert(!LEADS(t) || i > KNOWN_TO(t).next || i - 1 <= KNOWN_TO(t).matched
-               || i == KNOWN_TO(t).next && (KNOWN_TO(t).refused == 0 || KNOWN_TO(t).refused == e));
         if
-        :: LIVE_REFUSE(t, i) -> KNOWN_TO(t).refused = e
+        :: LIVE_REFUSE(t, i) ->
+           if
+           :: TERM_AT(me.log, h) == TERM_AT(s[j].log, h) -> REFUSED(t, i) = REFUSED(t, i) | (64 << h)
+           :: else ->
+              assert((REFUSED(t, i) & 63) == 0 || (REFUSED(t, i) & 63) == e);
+              REFUSED(t, i) = REFUSED(t, i) | e
+           fi
         :: else
         fi
      fi
@@ -394,34 +436,33 @@ inline accepted_to(k, index) {
   printf("deliver n%d@%d -> n%d AppendReply accepted to %d\n", OTHER(k) + 1, me.term, NAME, index);
   me.peer[k].accepted = (me.peer[k].accepted >> (index + 1)) << (index + 1);
   me.peer[k].matched = index;
+  me.peer[k].pipelined = 1;
+  forget_refused(k, index);
   if
-  :: me.peer[k].next <= index + 1 -> me.peer[k].next = index + 1; me.peer[k].refused = 0
+  :: me.peer[k].next <= index -> me.peer[k].next = index + 1
   :: else
   fi;
   if
-  :: index > me.commit && MAY_COMMIT(index) -> commit_to(index)
+  :: index > me.commit && MAY_COMMIT(index) -> commit_to(index); me.peer[0].lacks = 1; me.peer[1].lacks = 1
   :: else
   fi;
-  if
-  :: me.peer[k].next <= me.length -> send_entry(k)
-  :: else
-  fi
+  fill_window(k)
 }
 
-/* A follower does not hold what stands before nextIndex: go back by its hint (§5.3). */
-inline rejected(k) {
-  p = (me.peer[k].refused - 1) / 8;
-  h = (me.peer[k].refused - 1) % 8;
+/* A follower does not hold entry prev: go back by its hint, and probe (§5.3). */
+inline rejected(k, prev, hint) {
+  p = (hint) / 8;
+  h = (hint) % 8;
   printf("deliver n%d@%d -> n%d AppendReply rejected prev=%d hint=%d@%d\n", OTHER(k) + 1, me.term, NAME,
-         me.peer[k].next - 1, h, p);
+         prev, h, p);
   h = MIN(h, me.length);
   do
   :: TERM_AT(me.log, h) > p -> h--
   :: else -> break
   od;
-  h = MIN(h, me.peer[k].next - 2);
+  h = MIN(h, prev - 1);
   me.peer[k].next = (h < me.peer[k].matched -> me.peer[k].matched : h) + 1;
-  me.peer[k].refused = 0;
+  me.peer[k].pipelined = 0;
   send_entry(k)
 }
 
@@ -442,6 +483,24 @@ inline done() {
 #define VOTE_REQUESTS(t) STEP(VOTE_REQUESTED(0, t), request_vote(0, t)) STEP(VOTE_REQUESTED(1, t), request_vote(1, t))
 #define NEWER(k, t)      STEP((me.peer[k].newer >> t) & 1, newer_term(k, t))
 #define ACCEPTED(k, i)   STEP((me.peer[k].accepted >> i) & 1, accepted_to(k, i))
+
+/* The leader ignores a rejection while nextIndex is not above its prevLogIndex. */
+#define LIVE(k, prev, bits) (prev < me.peer[k].next && (me.peer[k].refused[prev - 1] & (bits)) != 0)
+#define OTHER_HINT(k, prev) STEP(LIVE(k, prev, 63), rejected(k, prev, (me.peer[k].refused[prev - 1] & 63) - 1))
+#define HINT(k, prev, i)    STEP(LIVE(k, prev, 64 << i), rejected(k, prev, POSITION(TERM_AT(me.log, i), i)))
+#define REJECTED_1(k) OTHER_HINT(k, 1) HINT(k, 1, 0)
+#define REJECTED_2(k) REJECTED_1(k) OTHER_HINT(k, 2) HINT(k, 2, 0) HINT(k, 2, 1)
+#define REJECTED_3(k) REJECTED_2(k) OTHER_HINT(k, 3) HINT(k, 3, 0) HINT(k, 3, 1) HINT(k, 3, 2)
+#define REJECTED_4(k) REJECTED_3(k) OTHER_HINT(k, 4) HINT(k, 4, 0) HINT(k, 4, 1) HINT(k, 4, 2) HINT(k, 4, 3)
+#if PREVS == 1
+#define REJECTED REJECTED_1
+#elif PREVS == 2
+#define REJECTED REJECTED_2
+#elif PREVS == 3
+#define REJECTED REJECTED_3
+#else
+#define REJECTED REJECTED_4
+#endif
 
 #define INDEX_OF(bit)    ((bit) / COMMITS + 1)
 #define COMMIT_OF(bit)   ((bit) % COMMITS)
@@ -502,8 +561,8 @@ end:
   STEP(me.peer[1].granted, vote_reply(1))
   STEP(STALE_REQUEST(0), answer_stale(0))
   STEP(STALE_REQUEST(1), answer_stale(1))
-  STEP(me.peer[0].refused, rejected(0))
-  STEP(me.peer[1].refused, rejected(1))
+  REJECTED(0)
+  REJECTED(1)
   EACH_TERM(VOTE_REQUESTS)
 #ifdef ONE_STEP
   EACH_TERM_OF(NEWER, 0)

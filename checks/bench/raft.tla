@@ -7,9 +7,11 @@
 (* It is written for comparison: the protocol of impl/core, and the        *)
 (* properties of Figure 3 of the paper, in the language of another model   *)
 (* checker.  A leader starts its term with a no-op.  AppendEntries carry   *)
-(* one entry and are sent at an election, at a proposal and for every      *)
-(* answer that leaves a follower behind; there are no heartbeats and no    *)
-(* retries.  A request of an older term is answered with the newer term    *)
+(* one entry.  The leader probes each follower at its election and after a *)
+(* rejection.  Once a follower has accepted, the leader advances nextIndex *)
+(* when it sends, up to Window unacknowledged entries (dissertation        *)
+(* 10.2.2).  There are no heartbeats, no retries and no commit timer.      *)
+(* A request of an older term is answered with the newer term              *)
 (* alone.  Every message that was ever sent may arrive at any time, again  *)
 (* or never.  Writes are durable within the step that makes them.          *)
 (*                                                                         *)
@@ -35,6 +37,7 @@ CONSTANTS
     Terms,         \* the last term in which an election may start
     Timeouts,      \* election timeouts in all; 0: no limit but the terms
     Proposals,     \* client proposals in all
+    Window,        \* unacknowledged entries for each follower
     OwnTermCheck   \* FALSE: a leader commits whatever the entry's term (Figure 8)
 
 VARIABLES
@@ -79,6 +82,8 @@ NewServer ==
       leader |-> Nobody,            \* as follower: who was heard from
       votes |-> {},                 \* as candidate
       next |-> None, matched |-> None,   \* as leader
+      pipelined |-> {},             \* as leader: who is not being probed
+      lacking |-> {},               \* as leader: who lacks commitIndex
       proposed |-> 0,
       \* History: the terms it led, and the term in which each committed
       \* entry was taken for committed here.
@@ -86,7 +91,7 @@ NewServer ==
 
 Follow(s, leader) ==
     [s EXCEPT !.role = "follower", !.leader = leader, !.votes = {},
-              !.next = None, !.matched = None]
+              !.next = None, !.matched = None, !.pipelined = {}, !.lacking = {}]
 
 \* A newer term makes a follower (section 5.1).
 Adopt(s, term) ==
@@ -112,12 +117,11 @@ VoteReply(i, s, j, granted) ==
     [type |-> "VoteReply", from |-> i, to |-> j, term |-> s.term,
      granted |-> granted]
 
-\* The entry at nextIndex, behind what stands before it.
-AppendEntries(i, s, j) ==
-    LET n == s.next[j]
-    IN  [type |-> "AppendEntries", from |-> i, to |-> j, term |-> s.term,
-         prev |-> <<TermAt(s.log, n - 1), n - 1>>, entry |-> s.log[n],
-         commit |-> s.commit]
+\* The entry at index n, behind what stands before it.
+AppendEntries(i, s, j, n) ==
+    [type |-> "AppendEntries", from |-> i, to |-> j, term |-> s.term,
+     prev |-> <<TermAt(s.log, n - 1), n - 1>>, entry |-> s.log[n],
+     commit |-> s.commit]
 
 Accepted(i, s, j, matched) ==
     [type |-> "Accepted", from |-> i, to |-> j, term |-> s.term,
@@ -130,10 +134,6 @@ Rejected(i, s, j, prev, hint) ==
 NewerTerm(i, s, j) ==
     [type |-> "NewerTerm", from |-> i, to |-> j, term |-> s.term]
 
-\* To those of these followers that lack an entry.
-Replicate(i, s, followers) ==
-    {AppendEntries(i, s, j) : j \in {f \in followers : s.next[f] <= Len(s.log)}}
-
 \* Can it never again change its receiver s, nor make it send anything?
 Dead(s, m) ==
     \/ m.type \notin Request /\ m.term < s.term
@@ -145,14 +145,28 @@ Dead(s, m) ==
             [] m.type = "Accepted"   ->
                   ~(s.role = "leader" /\ m.matched > s.matched[m.from])
             [] m.type = "Rejected"   ->
-                  ~(/\ s.role = "leader"
-                    /\ m.prev > s.matched[m.from]
-                    /\ m.prev < s.next[m.from])
+                  \* nextIndex may pass m.prev again, so it does not count.
+                  ~(s.role = "leader" /\ m.prev > s.matched[m.from])
 
 -----------------------------------------------------------------------------
 (* Steps: [server |-> what it becomes, sent |-> what it sends].            *)
 
 Silent(s) == [server |-> s, sent |-> {}]
+
+\* The entry at nextIndex, which stays where it is.
+Probe(i, s, followers) ==
+    [server |-> [s EXCEPT !.pipelined = @ \ followers, !.lacking = @ \ followers],
+     sent |-> {AppendEntries(i, s, j, s.next[j]) : j \in followers}]
+
+\* All entries from nextIndex on that fit into the window.
+Replicate(i, s, followers) ==
+    LET Fitting(j) == s.next[j]..Min(Len(s.log), s.matched[j] + Window)
+        to == {j \in followers \cap s.pipelined : Fitting(j) # {}}
+    IN  [server |-> [s EXCEPT !.lacking = @ \ to,
+                              !.next = [j \in Server |->
+                                  IF j \in to THEN @[j] + Cardinality(Fitting(j))
+                                  ELSE @[j]]],
+         sent |-> UNION {{AppendEntries(i, s, j, n) : n \in Fitting(j)} : j \in to}]
 
 Campaign(i, s) ==
     LET c == [Adopt(s, s.term + 1) EXCEPT !.role = "candidate", !.vote = i,
@@ -170,7 +184,7 @@ Lead(i, s) ==
                 !.role = "leader", !.led = @ \cup {s.term},
                 !.next = [j \in Server |-> Len(s.log) + 1],
                 !.log = Append(@, s.term)]
-    IN  [server |-> l, sent |-> Replicate(i, l, Peers(i))]
+    IN  Probe(i, l, Peers(i))
 
 HandleVoteReply(i, s, m) ==
     LET counted == [s EXCEPT !.votes = @ \cup {m.from}]
@@ -199,8 +213,8 @@ AdvanceCommit(i, s) ==
     LET held == {n \in 0..Len(s.log) :
                     IsMajority({i} \cup {j \in Peers(i) : s.matched[j] >= n})}
         reached == CHOOSE n \in held : \A k \in held : k <= n
-    IN  IF OwnTermCheck /\ TermAt(s.log, reached) # s.term
-        THEN s ELSE CommitTo(s, reached)
+    IN  IF reached <= s.commit \/ (OwnTermCheck /\ TermAt(s.log, reached) # s.term)
+        THEN s ELSE [CommitTo(s, reached) EXCEPT !.lacking = Peers(i)]
 
 HandleAccepted(i, s, m) ==
     IF \/ m.term # s.term \/ s.role # "leader"
@@ -208,8 +222,9 @@ HandleAccepted(i, s, m) ==
     THEN Silent(s)
     ELSE LET l == AdvanceCommit(i,
                     [s EXCEPT !.matched[m.from] = m.matched,
+                              !.pipelined = @ \cup {m.from},
                               !.next[m.from] = Max(@, m.matched + 1)])
-         IN  [server |-> l, sent |-> Replicate(i, l, {m.from})]
+         IN  Replicate(i, l, {m.from})
 
 \* Go back to the last position where both logs may agree.
 HandleRejected(i, s, m) ==
@@ -219,7 +234,7 @@ HandleRejected(i, s, m) ==
     ELSE LET agreed == Min(LatestAtOrBelow(s.log, m.hint)[2], m.prev - 1)
              l == [s EXCEPT !.next[m.from] =
                                 Max(agreed, s.matched[m.from]) + 1]
-         IN  [server |-> l, sent |-> Replicate(i, l, {m.from})]
+         IN  Probe(i, l, {m.from})
 
 \* The rule of terms, once and first (section 5.1).
 Handle(i, m) ==
@@ -237,7 +252,7 @@ Handle(i, m) ==
 
 HandleProposal(i, s) ==
     LET l == [s EXCEPT !.proposed = @ + 1, !.log = Append(@, s.term)]
-    IN  [server |-> l, sent |-> Replicate(i, l, Peers(i))]
+    IN  Replicate(i, l, Peers(i))
 
 -----------------------------------------------------------------------------
 (* What may happen.  A step is chosen from a set of one, so that TLC        *)

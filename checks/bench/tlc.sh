@@ -4,13 +4,14 @@ set -euo pipefail
 
 usage() {
     cat <<'END'
-Usage: tlc.sh --jar tla2tools.jar [--terms T [--timeouts E] [--proposals P]] [--workers N]
-              [--memory MB] [--without-own-term-check]
+Usage: tlc.sh --jar tla2tools.jar [--terms T [--timeouts E] [--proposals P]] [--window W]
+              [--workers N] [--memory MB] [--without-own-term-check]
 
   --jar FILE      the TLA+ tools: tla2tools.jar of their releases
   --terms T       the last term in which an election may start
   --timeouts E    election timeouts in total; if absent, only the terms limit them
   --proposals P   client proposals in all; 0 if absent
+  --window W      unacknowledged entries for each follower; 1 if absent
   --workers N     TLC's threads; 1 if absent
   --memory MB     Java's heap; 4096 if absent
   --without-own-term-check
@@ -28,12 +29,13 @@ here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 read_option() {
     case $1 in
         --jar) jar=${2:-$(wrong '--jar needs a value')} ;;
+        --window) window=$(number "$1" "$2" 1 16) ;;
         --workers) workers=$(number "$1" "$2" 1 999) ;;
         *) wrong "\`$1\` is not an argument" ;;
     esac
 }
 
-jar='' workers=1
+jar='' window=1 workers=1
 read_arguments "$@"
 [[ -n $jar ]] || skip 'TLC is needed: give it with --jar tla2tools.jar, from the releases of the TLA+ tools'
 [[ -f $jar ]] || wrong "there is no file \`$jar\`"
@@ -44,7 +46,7 @@ jar=$(cd "$(dirname "$jar")" && pwd)/$(basename "$jar")
 run() {
     local bounds="T$1 E${2:--} P$3"
     sed -e "s/^\( *Terms = \).*/\1$1/" -e "s/^\( *Timeouts = \).*/\1${2:-0}/" -e "s/^\( *Proposals = \).*/\1$3/" \
-        -e "s/^\( *OwnTermCheck = \).*/\1$own_term_check/" "$here/raft.cfg" >raft.cfg
+        -e "s/^\( *Window = \).*/\1$window/" -e "s/^\( *OwnTermCheck = \).*/\1$own_term_check/" "$here/raft.cfg" >raft.cfg
     cp "$here/raft.tla" .
     # At the end everything was delivered: no deadlock. TLC unpacks its modules into Java's temporary directory.
     timed java -XX:+UseParallelGC -Xmx"$memory"m -Djava.io.tmpdir="$work" -cp "$jar" tlc2.TLC -deadlock \

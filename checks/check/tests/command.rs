@@ -161,7 +161,7 @@ fn a_search_can_be_saved_and_resumed() {
     let world = ["run", "replication", "--world", "1", "--symmetry", "off", "-w", "json"];
     let complete = json(&check("kept", &world))["checks"][0].clone();
     let _ = fs::remove_dir_all(scratch("kept").join("here"));
-    let first = check("kept", &[&world[..], &["--max-states", "3000", "--checkpoint", "here"]].concat());
+    let first = check("kept", &[&world[..], &["--max-states", "700", "--checkpoint", "here"]].concat());
     assert_eq!((exit(&first), &json(&first)["checks"][0]["limit"]), (3, &"states".into()));
     let resumed = check("kept", &[&world[..], &["--resume", "here"]].concat());
     let rest = json(&resumed)["checks"][0].clone();
@@ -191,7 +191,7 @@ fn every_deep_world_can_be_searched() {
 /// A search that continues on disk has the same result as one in memory.
 #[test]
 fn a_search_can_continue_on_disk() {
-    let world = ["run", "sessions", "--world", "3", "--symmetry", "off", "-w", "json"];
+    let world = ["run", "replication", "--world", "7", "--symmetry", "off", "-w", "json"];
     let complete = json(&check("spilled", &[&world[..], &["--fingerprints"]].concat()))["checks"][0].clone();
     let memory = (complete["peak_bytes"].as_u64().expect("bytes") / 8 * 7).to_string();
     let limited = check("spilled", &[&world[..], &["--fingerprints", "--max-memory", &memory]].concat());

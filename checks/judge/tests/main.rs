@@ -3,6 +3,7 @@
 mod fuzz;
 mod journals;
 mod linearizable;
+mod recorded_driver;
 #[path = "../../../model/raft/tests/share.rs"]
 mod share;
 #[path = "../../../impl/units/tests/wording/mod.rs"]

@@ -15,6 +15,8 @@ use raftlab_cli::console::{Console, fit, rerun, wrap_list, wrap_words};
 use raftlab_cli::rundir::RunDir;
 use raftlab_model::{HostBug, Weakening};
 use raftlab_runner::simulated::host_bugs::simulated;
+use raftlab_runner::simulated::spec;
+use raftlab_scenario::Scenario;
 use raftlab_scenario::Time;
 use raftlab_scenario::plan::Plan;
 use raftlab_units::format::grouped;
@@ -80,9 +82,12 @@ struct Tally {
 ///
 /// If a rule is not known, or the scenario of a failure cannot be written.
 pub fn random(args: &RandomArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
-    if args.run.no_record || args.run.keep_data || !args.run.flags.is_empty() {
-        return Err(Failure::usage("simulated clusters choose their own settings: add --on udp"));
+    if args.run.no_record || args.run.keep_data {
+        return Err(Failure::usage("simulated clusters have no files: add --on udp"));
     }
+    let flags: String = args.run.flags.iter().flat_map(|flag| [" ", flag]).collect();
+    spec::settings(&spec::without(&args.run.flags)?.1)?;
+    Scenario::parse("flags", &format!("up 3{flags}")).map_err(|error| Failure::usage(error.to_string()))?;
     if let Some(rules) = &args.without {
         return table(rules, args, common, console);
     }
@@ -104,7 +109,8 @@ pub fn random(args: &RandomArgs, common: &Common, console: &Console) -> Result<u
     failed.map_or(Ok(()), |failed| save(failed, args, common, console))?;
     let (exit, duration) = (verdict.exit(), Time(args.duration));
     console.print(&fit(&format!("VERDICT {verdict}  {reason}   exit {exit}\n")));
-    console.print(&rerun(&format!("raftlab random --seeds {seeds} --for {duration} --seed {seed}")));
+    let flags = if flags.is_empty() { flags } else { format!(" --{flags}") };
+    console.print(&rerun(&format!("raftlab random --seeds {seeds} --for {duration} --seed {seed}{flags}")));
     Ok(exit)
 }
 
@@ -121,6 +127,7 @@ fn search(
     let seeds: Vec<u64> = ours.map(|at| first.wrapping_add(at)).collect();
     let play = |seed: &u64| {
         let mut plan = Plan::simulated(*seed, args.duration);
+        plan.flags.extend(args.run.flags.iter().flat_map(|flag| [" ", flag]));
         if let Some(Counterexample { name, weakening, .. }) = without {
             plan.flags.extend([" --without ", name]);
             // A host with a bug has no guard against lost data, so a loss would violate a property whatever the bug is.

@@ -324,7 +324,7 @@ fn a_scenario_can_deliver_and_drop_messages_and_fire_election_timers() {
     // The first message opens the client's session.
     let write =
         "put x 2 as two\nwait 5ms\ndeliver n1 n2\nwait 5ms\ndeliver n1 n2\nexpect two done within 100ms\n";
-    let lines = format!("{slow}{write}timeout n2\nwait 5ms\ndrop n1 n2\ndeliver n1 n2");
+    let lines = format!("{slow}{write}timeout n2\nwait 5ms\ndrop n1 n2\ndeliver n1 n2 9");
     assert_eq!(run_lines("by-hand", &lines), Some(70));
 }
 

@@ -23,7 +23,7 @@ use raftlab_model::{catch_panic, panic_message};
 use raftlab_node::api::StatusDocument;
 use raftlab_node::chaos::{Direction, DiskFault, LinkFault};
 use raftlab_node::load::STOP_TIMEOUT;
-use raftlab_node::replica::Observer;
+use raftlab_node::node::Observer;
 use raftlab_scenario::{DataFault, Injection, Load, Proposal};
 pub use raftlab_sim::server::CLUSTER;
 use raftlab_sim::server::Server;

@@ -134,3 +134,26 @@ fn pinned_clients_are_served_by_a_leader_that_joined_later() {
         "load 4 clients rate 100\nadd n4\nmove-leader n4\nwait 1s\nexpect a request succeeds within 5s";
     assert!(holds("--pin-clients true", lines));
 }
+
+#[test]
+fn lag_pauses_and_silence_are_noticed() {
+    let load = "load 4 clients reads 0:1 rate 100\nwait 100ms\n";
+    nearly(
+        "",
+        &format!("{load}link n1 n3 delay 400ms\nexpect n3 lags at most 20 entries for 1s"),
+        "heal\nwait 1s",
+    );
+    nearly("", &format!("{load}pause n1 400ms\nexpect a request succeeds every 300ms for 1s"), "wait 1s");
+    nearly("", "wait 1s\nexpect n3 silent for 3s", "propose remove n3\nwait 5s");
+}
+
+/// The leader compacts every 1.2 s. It once started the transfer again each time, and never finished it.
+#[test]
+fn a_distant_follower_installs_a_snapshot_while_clients_write() {
+    let lines = "load 8 clients for 1s reads 0:1 keys 20 rate 100 values 60KB\nwait 2s\n\
+                 link n1 n3 delay 50ms\nlink n2 n3 delay 50ms\nload 16 clients reads 0:1 keys 16 rate 400\nwait 2s\n\
+                 kill n3\nput marker here\nwait 4s\nstart n3\n\
+                 expect marker = here on n3 within 5s\nexpect n3 installed a snapshot within 0s\n\
+                 wait 1s\nexpect n3 lags at most 100 entries for 2s";
+    assert!(holds("--snapshot-count 500 --kept-bytes 0", lines));
+}

@@ -69,6 +69,9 @@ pub struct Load {
     pub keys: u32,
     /// Maximum number of requests per second of all clients together; without it, as many as possible.
     pub rate: Option<u32>,
+    /// Size of each value in bytes. With it, all writes are puts; without it, values are short.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub value_bytes: Option<usize>,
 }
 
 /// A load whose throughput and latency are measured. Those with the same name, ratio and number of clients are samples of
@@ -139,7 +142,7 @@ pub const COMMANDS: &[Form<Command>] = &[
         words.number("a seed", 0..=u64::MAX).map(Command::Seed)
     }),
     Form(
-        "load 8 clients [for 10s] [reads 1:1] [keys 16] [rate 500]",
+        "load 8 clients [for 10s] [reads 1:1] [keys 16] [rate 500] [values 4KB]",
         "starts clients that send requests while the scenario continues; `rate` is the maximum per second, for all together",
         |words| load(words).map(Command::Load),
     ),
@@ -245,26 +248,32 @@ impl Violation {
 impl Load {
     /// Returns the plan for the load generator. The clients are numbered from `first`.
     pub fn plan(&self, first: u64, seed: u64) -> Plan {
-        let Load { clients, reads, keys, rate, .. } = *self;
+        let Load { clients, reads, keys, rate, value_bytes, .. } = *self;
+        let mix = value_bytes.map_or(Mix::All, |value_bytes| Mix::Puts { value_bytes });
         let clients = first..first + u64::from(clients);
-        Plan { clients, keys: keys.into(), key_prefix: KEY_PREFIX, reads, mix: Mix::All, rate, seed }
+        Plan { clients, keys: keys.into(), key_prefix: KEY_PREFIX, reads, mix, rate, seed }
     }
 }
 
 impl Default for Load {
     fn default() -> Load {
-        Load { clients: 8, duration: None, reads: (1, 1), keys: 16, rate: None }
+        Load { clients: 8, duration: None, reads: (1, 1), keys: 16, rate: None, value_bytes: None }
     }
+}
+
+fn value_size(text: &str) -> Option<usize> {
+    raftlab_units::size(text).ok().filter(|bytes| *bytes <= 60_000)?.try_into().ok()
 }
 
 fn load(words: &mut Words<'_>) -> Parsed<Load> {
     let mut load = Load { clients: words.number("a number of clients", 1..=1000)?, ..Load::default() };
     words.keyword(&["clients", "client"])?;
-    words.options(&["for", "reads", "keys", "rate"], |name, words| {
+    words.options(&["for", "reads", "keys", "rate", "values"], |name, words| {
         match name {
             "for" => load.duration = Some(words.time()?),
             "reads" => load.reads = words.value("a read:write ratio (such as 1:1 or 9:1)", ratio)?,
             "keys" => load.keys = words.number("a number of keys", 1..=10_000)?,
+            "values" => load.value_bytes = Some(words.value("a size of up to 60KB", value_size)?),
             _ => load.rate = Some(words.number("a number of operations a second", 1..=1_000_000)?),
         }
         Ok(())
@@ -308,9 +317,10 @@ fn name(words: &mut Words<'_>, default: &str) -> Parsed<String> {
 
 impl fmt::Display for Load {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Load { clients, duration, reads: (reads, writes), keys, rate } = self;
+        let Load { clients, duration, reads: (reads, writes), keys, rate, value_bytes } = self;
+        let values = option("values", value_bytes.map(|bytes| format!("{bytes}B")));
         let (duration, rate) = (option("for", duration.map(Time)), option("rate", *rate));
-        write!(f, "{clients} clients{duration} reads {reads}:{writes} keys {keys}{rate}")
+        write!(f, "{clients} clients{duration} reads {reads}:{writes} keys {keys}{rate}{values}")
     }
 }
 

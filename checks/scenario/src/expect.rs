@@ -39,6 +39,12 @@ pub enum Expected {
     Voters(u64),
     /// A request that was sent after the last fault or repair succeeds after the waiting began.
     RequestSucceeds,
+    /// Until the timeout, this much time never passes without a successful request.
+    RequestsSucceedEvery(Duration),
+    /// Until the timeout, this server has applied all but at most this many of the committed entries.
+    KeepsUp(NodeId, u64),
+    /// This server runs, and sends no message until the timeout.
+    Silent(NodeId),
     /// The process of this server has ended.
     Down(NodeId),
     /// A client's request has this outcome.
@@ -103,6 +109,11 @@ pub const CONDITIONS: &[Form<Expected>] = &[
         Ok(Expected::AllCaughtUp)
     }),
     Form("members caught up", "the same for the leader's configuration", |_| Ok(Expected::MembersCaughtUp)),
+    Form(
+        "a request succeeds every 300ms",
+        "no pause between successful requests is longer: `for 5s`",
+        |words| words.time().map(Expected::RequestsSucceedEvery),
+    ),
     Form("a request succeeds", "a request that was sent after the last fault succeeds", |_| {
         Ok(Expected::RequestSucceeds)
     }),
@@ -124,6 +135,12 @@ pub const CONDITIONS: &[Form<Expected>] = &[
     }),
     Form("n1 stays leader", "as `same leader`, but other servers may be in higher terms", |words| {
         words.name().map(Expected::StaysLeader)
+    }),
+    Form("n1 lags at most 50 entries", "the server keeps up with the leader's commits: `for 5s`", |words| {
+        Ok(Expected::KeepsUp(words.name()?, words.number("a number of entries", 0..=1_000_000)?))
+    }),
+    Form("n1 silent", "the server runs, but sends no message: `for 5s`", |words| {
+        words.name().map(Expected::Silent)
     }),
     Form("n1 down", "the process has ended", |words| words.name().map(Expected::Down)),
     Form(
@@ -164,7 +181,8 @@ impl Expect {
 impl Expected {
     /// Returns whether the condition must be true all the time until the timeout. The others must be true once.
     pub fn is_lasting(&self) -> bool {
-        matches!(self, Expected::SameLeader | Expected::StaysLeader(_))
+        use Expected::{KeepsUp, RequestsSucceedEvery, SameLeader, Silent, StaysLeader};
+        matches!(self, SameLeader | StaysLeader(_) | RequestsSucceedEvery(_) | KeepsUp(..) | Silent(_))
     }
 
     fn preposition(&self) -> &'static str {
@@ -177,6 +195,8 @@ impl Expected {
             Expected::Leader(server) | Expected::Value { at: server, .. } => server,
             Expected::Down(server)
             | Expected::StaysLeader(server)
+            | Expected::KeepsUp(server, _)
+            | Expected::Silent(server)
             | Expected::Truncated(server)
             | Expected::Installed(server) => Some(server),
             _ => None,
@@ -213,6 +233,9 @@ impl fmt::Display for Expected {
             Expected::StaysLeader(server) => write!(f, "{server} stays leader"),
             Expected::Voters(voters) => write!(f, "{voters} voters"),
             Expected::RequestSucceeds => f.write_str("a request succeeds"),
+            Expected::RequestsSucceedEvery(pause) => write!(f, "a request succeeds every {}", Time(*pause)),
+            Expected::KeepsUp(server, entries) => write!(f, "{server} lags at most {entries} entries"),
+            Expected::Silent(server) => write!(f, "{server} silent"),
             Expected::Down(server) => write!(f, "{server} down"),
             Expected::Outcome { name, outcome } => match outcome {
                 ExpectedOutcome::Done => write!(f, "{name} done"),

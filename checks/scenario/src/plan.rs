@@ -12,6 +12,7 @@ use std::time::Duration;
 use raftlab_core::NodeId;
 use raftlab_node::wal::Damage;
 
+use self::ending::LARGE_FLAGS;
 pub use self::ending::{Check, LIVENESS};
 use self::faults::Faults;
 use self::random::Random;
@@ -24,6 +25,9 @@ pub const LOSSES: [DataFault; 4] =
 /// Maximum number of the cores' inputs plus the log entries in them. A run only exceeds it if servers exchange messages
 /// without end.
 const INPUTS_MAX: u64 = 5_000_000;
+
+/// One in this many runs has large values, and ends with one of [`Check::LARGE`].
+const LARGE_ONE_IN: u64 = 8;
 
 /// Lines that wait until a cluster works again.
 const RECOVERS: &str = "expect a request succeeds within 20s\nexpect members caught up within 20s\n";
@@ -39,7 +43,7 @@ pub struct Plan {
     pub duration: Duration,
     /// Faults, each with the time from the election of the first leader to its injection.
     pub faults: Vec<(Duration, Fault)>,
-    /// Fault that the cluster must withstand after its recovery, if its settings guarantee that for any.
+    /// Fault that the cluster must withstand after its recovery.
     pub check: Option<Check>,
     /// Loss of one server's data that the cluster must withstand at the very end, if any.
     pub loss: Option<DataFault>,
@@ -76,20 +80,37 @@ impl Plan {
             load =
                 Load { clients: 4 * servers + 1, keys: 2, reads: (3, 1), rate: Some(100 * servers), ..load };
         }
+        // In some runs the servers end up under a load that needs half of each link and each disk.
+        let is_large = !stresses_leases && random.one_in(LARGE_ONE_IN);
+        let sizes = if is_large {
+            (link, sync) = ((link.0, 500), 500);
+            LARGE_FLAGS.to_string()
+        } else {
+            [
+                format!("--snapshot-count {}", random.choose(&[0, 20, 100, 500])),
+                format!("--disk-io {}", if random.one_in(4) { "inline" } else { "parallel" }),
+                format!("--message-entries {}", random.choose(&[1, 4, 1024])),
+                format!("--chunk-bytes {}", random.choose(&[64, 1000])),
+                format!(
+                    "--window-bytes {} --kept-bytes {}",
+                    random.choose(&[1, 400, 64_000]),
+                    random.choose(&[0, 1000, 64_000])
+                ),
+                format!("--reorder {}", !random.one_in(3)),
+            ]
+            .join(" ")
+        };
         let flags = [
             format!("--election-timeout {election_ms}ms --heartbeat-interval {}ms", election_ms / heartbeats),
             format!("--pre-vote {pre_vote} --check-quorum {check_quorum} --disregard-votes {disregards}"),
-            format!("--read-mode {reads} --snapshot-count {}", random.choose(&[0, 20, 100, 500])),
-            format!("--disk-io {}", if random.one_in(4) { "inline" } else { "parallel" }),
-            format!("--message-entries {}", random.choose(&[1, 4, 1024])),
-            format!("--chunk-bytes {}", random.choose(&[64, 16 << 10])),
+            format!("--read-mode {reads} {sizes}"),
             format!("--segment-bytes {}", random.choose(&[4 << 10, 64 << 10])),
             format!("--link-latency {}us..{}us --sync-latency 100us..{sync}us", link.0, link.1),
             format!("--pin-clients {stresses_leases} --max-inputs {INPUTS_MAX}"),
         ];
         let checks = Check::guaranteed(servers, pre_vote, check_quorum, disregards || reads == "lease");
-        let check = (!checks.is_empty()).then(|| random.choose(&checks));
-        let loss = random.one_in(3).then(|| random.choose(&LOSSES));
+        let check = Some(random.choose(if is_large { &Check::LARGE } else { &checks }));
+        let loss = (!is_large && random.one_in(3)).then(|| random.choose(&LOSSES));
         // Vary the pause between faults, so that some runs have few faults and others many.
         let (pause_ms, servers) = (random.between(100, 3000), servers.into());
         let mut faults = Faults::new(random, servers, reads == "lease").draw(duration, pause_ms, false);

@@ -16,6 +16,7 @@ pub fn preventing(bug: HostBug) -> Option<Code> {
     use HostBug as Bug;
     let (raft, election) = (source!("core/src/raft.rs"), source!("core/src/election.rs"));
     let (replication, store) = (source!("core/src/replication.rs"), source!("node/src/kv.rs"));
+    let stream = source!("node/src/kv/stream.rs");
     let ((file, source), part) = match bug {
         Bug::VoteNotPersisted | Bug::TermNotPersisted => (raft, "effects.writes.insert(0, Write::Vote"),
         Bug::LeaderCountsUnsynced | Bug::NoopNotSynced => (raft, "*own_match = "),
@@ -27,18 +28,18 @@ pub fn preventing(bug: HostBug) -> Option<Code> {
         Bug::AckReportsLastIndex | Bug::ProbeAdvancesMatch => (replication, "Ok(entries.last().map_or(prev.index"),
         Bug::RejectionTakenForMatch => (replication, "progress.next_index = may_match"),
         Bug::TruncateAppendTorn => (replication, "effects.writes.push(Write::Log"),
-        Bug::PrevZeroAlwaysAccepted => (replication, "if !self.is_compacted(next)"),
-        Bug::MatchSeeded => (source!("core/src/leader.rs"), "match_index: Index(0)"),
+        Bug::PrevZeroAlwaysAccepted => (replication, "if self.is_compacted(next)"),
+        Bug::MatchSeeded => (source!("core/src/flow.rs"), "match_index: Index(0)"),
         Bug::CompactedBeforeSnapshot => (source!("core/src/snapshot.rs"), "effects.writes.push(Write::Snapshot"),
         Bug::WriteErrorSwallowed | Bug::RewriteAfterError => (source!("node/src/wal.rs"), "self.failed = written"),
         Bug::CorruptTailTruncated => (source!("node/src/wal/recover.rs"), "Found::Damaged(what) => return"),
-        Bug::AnswersBeforeApply => (source!("node/src/replica.rs"), "push(StateMachineInput::Readable"),
+        Bug::AnswersBeforeApply => (source!("core/src/driver.rs"), "map(Apply::Read)"),
         Bug::NoSessions => (store, "sessions.apply("),
-        Bug::EffectsOutliveApplied | Bug::CommittedTakenForApplied => (store, "Ok(Store { applied,"),
+        Bug::EffectsOutliveApplied | Bug::CommittedTakenForApplied => (stream, "Ok((Store { applied,"),
         Bug::ApplyErrorSwallowed => (store, "entries are applied in order"),
-        Bug::SnapshotWithoutSessions => (store, "sessions: Arc::clone(&self.sessions)"),
+        Bug::SnapshotWithoutSessions => (stream, "&Head { applied, sessions"),
         Bug::WipedServerReturns => (source!("node/src/amnesia.rs"), "return Err(Amnesia {"),
-        Bug::NowSampledBeforeReceive => (source!("server/src/process/core_thread.rs"), "step(self.now(), event)"),
+        Bug::NowSampledBeforeReceive => (source!("server/src/process/core_thread.rs"), "step(self.now(), input)"),
         Bug::ClockStopsInPause => (source!("server/src/process/shared.rs"), "self.started.elapsed()"),
     };
     let (line, text) = (1..).zip(source.lines()).find(|(_, text)| text.contains(part))?;

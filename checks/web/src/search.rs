@@ -126,7 +126,7 @@ pub fn bytes_max(setup: &Setup) -> u64 {
 
 /// Returns the number of entries in the longest history of a server, compacted or not.
 fn entries(servers: &[Server]) -> usize {
-    let entries = |server: &Server| server.ghosts.applied.len().max(server.raft.log().entries().len());
+    let entries = |server: &Server| server.ghosts.applied.len().max(server.raft().log().entries().len());
     servers.iter().map(entries).max().unwrap_or(0)
 }
 
@@ -167,7 +167,7 @@ fn on_stage(scenario: &str, setup: Setup, cancel: &Cancel) -> Result<Setup, Refu
     if entries(&servers) > ENTRIES_MAX {
         return Err(Refused::too_large());
     }
-    if setup.bounds.max_compactions > 0 || servers.iter().any(|server| server.raft.snapshot().is_some()) {
+    if setup.bounds.max_compactions > 0 || servers.iter().any(|server| server.raft().snapshot().is_some()) {
         servers = snapshots::in_model_format(&servers).ok_or_else(Refused::too_large)?;
     }
     Ok(Setup { bounds: bounds(&setup, &servers), start: Arc::from(servers), ..setup })
@@ -175,14 +175,14 @@ fn on_stage(scenario: &str, setup: Setup, cancel: &Cancel) -> Result<Setup, Refu
 
 /// Returns the bounds of `setup`, adapted to `servers`: the term limit counts from their highest term.
 fn bounds(setup: &Setup, servers: &[Server]) -> Bounds {
-    let term = servers.iter().map(|server| server.raft.term().0).max().unwrap_or(0);
+    let term = servers.iter().map(|server| server.raft().term().0).max().unwrap_or(0);
     // Allow one extra term: the current leader can campaign again only after a newer term has deposed it.
     let max_term = term + 1 + setup.bounds.max_term;
     let mut bounds = Bounds { servers: servers.len(), max_term, ..setup.bounds.clone() };
     // Use the servers' features only if no rule is disabled: a counterexample needs those of `setup`.
     if let Some(server) = servers.first().filter(|_| setup.weakening.is_none()) {
         // Do not copy the read mode: no clocks run in this search, so leases would never expire.
-        bounds.features = Features { reads: bounds.features.reads, ..server.raft.config().features() };
+        bounds.features = Features { reads: bounds.features.reads, ..server.raft().config().features() };
     }
     bounds
 }

@@ -21,13 +21,13 @@ pub fn in_model_format(servers: &[Server]) -> Option<Vec<Server>> {
     let commands = Translation { numbers: &numbers, snapshot: None };
     let applied: Vec<_> = applied.into_iter().flatten().map(|entry| entry.renamed(&commands)).collect();
     let translate = |server: &Server| {
-        let snapshot = server.raft.snapshot().map(|real| {
+        let snapshot = server.raft().snapshot().map(|real| {
             let covered = applied.partition_point(|entry| entry.id.index <= real.last.index);
             (&**real, encode_state(&applied[..covered]).into())
         });
-        server.renamed(Arc::new(server.raft.config().clone()), &Translation { numbers: &numbers, snapshot })
+        server.renamed(Arc::new(server.raft().config().clone()), &Translation { numbers: &numbers, snapshot })
     };
-    servers.iter().map(|server| (server.raft.term().0 <= TERM_MAX).then(|| translate(server))).collect()
+    servers.iter().map(|server| (server.raft().term().0 <= TERM_MAX).then(|| translate(server))).collect()
 }
 
 /// Replacements for the commands and the snapshot of one server.
@@ -52,9 +52,13 @@ impl Names for Translation<'_> {
         Command::new(name.as_bytes())
     }
 
+    fn snapshot_length(&self, length: u64) -> u64 {
+        self.snapshot.as_ref().map_or(length, |(_, encoded)| encoded.len() as u64)
+    }
+
     fn state(&self, state: &[u8]) -> Arc<[u8]> {
         match &self.snapshot {
-            Some((real, encoded)) if *real.state == *state => Arc::clone(encoded),
+            Some((real, encoded)) if *real.reference == *state => Arc::clone(encoded),
             // The chunks of an unfinished transfer are lost, like messages on their way.
             _ => Arc::default(),
         }

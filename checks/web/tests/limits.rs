@@ -32,7 +32,7 @@ fn a_session_is_limited_by_the_size_of_its_messages() {
     };
     assert!(!is_too_large(Call::Play, &writes(1, 1)));
     assert!(is_too_large(Call::Play, &writes(1, 50_000)));
-    assert!(is_too_large(Call::Play, &writes(100, 1)));
+    assert!(!is_too_large(Call::Play, &writes(100, 1)), "entries are not sent again with each heartbeat");
 }
 
 /// Each start of a server puts a copy of its log into its journal.

@@ -38,7 +38,7 @@ use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 
 use self::connection::Connection;
-pub use self::connection::{HttpRequest, ReadError};
+pub use self::connection::{HttpRequest, ReadError, Stream};
 pub(crate) use self::endpoints::resolve;
 pub use self::endpoints::{EndpointError, endpoints};
 pub use self::events::Events;
@@ -48,9 +48,6 @@ pub use self::server::Server;
 
 /// Maximum number of servers that a client remembers.
 const SERVERS_MAX: usize = 64;
-
-/// Maximum size of a snapshot, in bytes.
-const SNAPSHOT_BYTES_MAX: usize = 4 << 30;
 
 /// Options of a client.
 #[derive(Clone, Debug)]
@@ -199,20 +196,19 @@ impl Client {
         self.send(&request, self.deadline()).await
     }
 
-    /// Downloads a snapshot of the store, in the format that [`Store::restore`](raftlab_node::kv::Store::restore)
-    /// reads. It contains everything that was acknowledged before the call, unless leadership changes meanwhile.
+    /// Starts to download a snapshot of the store, in the format that
+    /// [`Store::restore`](raftlab_node::kv::Store::restore) reads. It contains everything that was acknowledged before
+    /// the call, unless leadership changes meanwhile.
     ///
     /// # Errors
     ///
-    /// Returns an error if the snapshot is not complete.
-    pub async fn snapshot(&mut self) -> Result<Vec<u8>, Reason> {
+    /// Returns an error if there is no leader, or it refuses the download.
+    pub async fn snapshot(&mut self) -> Result<Stream, Reason> {
         // Every server returns its own state, which may lag. The server that has just answered a linearizable read is
         // the leader.
         self.get("", Consistency::Linearizable).await?;
-        let (body_bytes_max, attempt) = (SNAPSHOT_BYTES_MAX, Some(self.options.timeout));
-        let request = Request { body_bytes_max, attempt, ..Request::read(HttpRequest::get("/v1/snapshot")) };
-        let bytes = self.send(&request, self.deadline()).await.map_err(RequestError::into_reason)?;
-        Ok(bytes.into())
+        let leader = Connection::new(self.server(), self.options.read_error);
+        leader.stream(&HttpRequest::get("/v1/snapshot"), self.deadline()).await
     }
 
     /// Sends a command, in the session if the client uses one.

@@ -8,6 +8,7 @@ mod args;
 mod endpoint;
 mod kv;
 mod member;
+mod snapshot;
 mod wal;
 mod watch;
 
@@ -71,7 +72,7 @@ pub fn execute(
     stderr: &mut dyn Write,
 ) -> Result<(), Failure> {
     let mut context = Context { flags, endpoints: Vec::new(), stdout, stderr };
-    if !matches!(command, Command::Wal(_)) {
+    if !matches!(command, Command::Wal(_) | Command::Snapshot(SnapshotCommand::Restore(_))) {
         let list = context.flags.endpoints.clone().or_else(default_endpoints);
         context.endpoints = endpoints(list.as_deref().unwrap_or(DEFAULT_ENDPOINT))?;
     }
@@ -99,6 +100,7 @@ impl Context<'_> {
             Command::Member(command) => self.member(command).await,
             Command::MoveLeader { to } => self.move_leader(to).await,
             Command::Snapshot(SnapshotCommand::Save { file }) => self.save_snapshot(&file).await,
+            Command::Snapshot(SnapshotCommand::Restore(args)) => self.restore_snapshot(&args),
             Command::Wal(WalCommand::Dump { dir }) => self.dump(&dir),
             Command::Wal(WalCommand::Verify { dir }) => self.verify(&dir),
             Command::Watch { count } => self.watch(count).await,

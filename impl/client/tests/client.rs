@@ -326,7 +326,11 @@ async fn a_large_response_is_complete() {
     let bytes: Vec<u8> =
         (0..3_000_000_u32).map(|at| at.wrapping_mul(2_654_435_761).to_le_bytes()[3]).collect();
     cluster.state().snapshot.clone_from(&bytes);
-    assert!(client(&cluster).snapshot().await.unwrap() == bytes);
+    let (mut stream, mut read) = (client(&cluster).snapshot().await.unwrap(), Vec::new());
+    while let Some(piece) = stream.next().await.unwrap() {
+        read.extend(piece);
+    }
+    assert!(read == bytes);
     assert_eq!(cluster.state().snapshots_by, [1], "the leader sends the snapshot");
 }
 

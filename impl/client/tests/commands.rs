@@ -187,6 +187,7 @@ fn move_leader_waits_for_the_new_leader() {
     let cluster = Cluster::start(3);
     assert_eq!(done(&cluster, &["move-leader", "n3"]), "n3 leads in term 4\n");
     assert_eq!(cluster.state().leader, Some(2));
+    wording(run(&cluster.endpoints(), &["move-leader", "n3"]).stderr);
     cluster.state().is_transfer_lost = true;
     let finished = run(&cluster.endpoints(), &["move-leader", "n1", "--timeout", "300ms"]);
     assert_eq!((finished.exit, finished.stdout.as_str()), (Some(75), ""));
@@ -246,6 +247,47 @@ fn a_snapshot_is_saved_completely_or_not_at_all() {
     assert_eq!(cluster.state().snapshots_by.last(), Some(&1), "the leader sends the snapshot");
     let finished = run(&cluster.endpoints(), &["snapshot", "save", "/nowhere/at/all"]);
     assert_eq!(finished.exit, Some(74), "{finished:?}");
+    std::fs::remove_dir_all(dir).unwrap();
+}
+
+#[test]
+fn a_damaged_backup_or_a_used_directory_is_refused_before_anything_is_written() {
+    let dir = fresh_dir("restore");
+    let (file, data_dir, bytes) = (dir.join("saved"), dir.join("n1"), kv::Store::default().snapshot());
+    let restore = |bytes: &[u8], name| {
+        std::fs::write(&file, bytes).unwrap();
+        let [file, data_dir] = [&file, &data_dir].map(|path| path.to_str().unwrap());
+        run(
+            "",
+            &[
+                "snapshot",
+                "restore",
+                file,
+                "--name",
+                name,
+                "--data-dir",
+                data_dir,
+                "--initial-cluster",
+                "n1=raft-1:7001",
+            ],
+        )
+    };
+    for at in 0..bytes.len() {
+        let mut flipped = bytes.clone();
+        flipped[at] ^= 1;
+        assert_eq!(
+            [&flipped, &bytes[..at]].map(|damaged| restore(damaged, "n1").exit),
+            [Some(65); 2],
+            "byte {at}"
+        );
+    }
+    wording(restore(&[], "n1").stderr);
+    let stranger = restore(&bytes, "n2");
+    assert_eq!((stranger.exit, data_dir.exists()), (Some(2), false));
+    wording(stranger.stderr);
+    let [restored, again] = [(); 2].map(|()| restore(&bytes, "n1"));
+    assert_eq!((restored.exit, again.exit), (Some(0), Some(2)));
+    [restored.stderr, restored.stdout, again.stderr].into_iter().for_each(wording);
     std::fs::remove_dir_all(dir).unwrap();
 }
 

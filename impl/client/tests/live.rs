@@ -9,7 +9,7 @@ use raftlab_node::wire::Key;
 use serde_json::Value;
 
 use crate::commands::{self, Finished};
-use crate::support::{Cluster, free_tcp, free_udp, wait_for};
+use crate::support::{Cluster, free_tcp, free_udp, node, wait_for};
 use raftlab_client::client::{Client, Options, Server};
 use raftlab_client::load::{Limits, Target, start};
 use raftlab_node::load::{Mix, Plan};
@@ -74,13 +74,49 @@ fn all_commands_work_while_a_leader_is_killed() {
 
     let file = cluster.dir.join("saved");
     done(&cluster, &["snapshot", "save", file.to_str().unwrap()]);
-    let store = Store::restore(&std::fs::read(&file).unwrap()).unwrap();
+    let (store, _) = Store::restore(std::fs::File::open(&file).unwrap(), &Store::default()).unwrap();
     assert_eq!((store.len(), &*store.get(b"a").unwrap().value.0), (1, &b"2"[..]));
     (0..4).for_each(|at| assert_eq!(cluster.terminate(at), Some(0)));
     for at in 0..4 {
         let verified = done(&cluster, &["wal", "verify", cluster.data_dir(at).to_str().unwrap()]);
         assert!(verified.starts_with(&format!("good: n{} of cluster ", at + 1)), "{verified}");
     }
+}
+
+#[test]
+fn a_restored_cluster_has_the_saved_data_and_ignores_the_old_servers() {
+    let mut cluster = Cluster::start("ctl-restore", &[]);
+    let file = cluster.dir.join("saved").display().to_string();
+    done(&cluster, &["put", "a", "saved"]);
+    done(&cluster, &["snapshot", "save", &file]);
+    done(&cluster, &["put", "a", "later"]);
+    // The new servers get the names, the addresses, the key and even the token of the old ones.
+    let start_restored = |cluster: &mut Cluster, at: usize| {
+        let (name, members) = (format!("n{}", at + 1), cluster.initial_cluster());
+        let dir = cluster.dir.join(format!("new-{name}")).display().to_string();
+        let flags = ["--name", &name, "--data-dir", &dir, "--initial-cluster", &members];
+        let printed = done(
+            cluster,
+            &[&["snapshot", "restore", &file, "--initial-cluster-token", "raftlab"], &flags[..]].concat(),
+        );
+        let mut command = node();
+        command.args(printed.split_whitespace().skip(1)).arg("--cluster-key-file").arg(cluster.key_file());
+        cluster.start_with(at, command.args(["--listen-http", &cluster.http[at].to_string()]));
+    };
+    (0..2).for_each(|at| cluster.kill(at));
+    (0..2).for_each(|at| start_restored(&mut cluster, at));
+    wait_for("the old server to be refused", || {
+        let dropped = "raftlab_datagrams_dropped_total{reason=\"other_cluster\"} ";
+        let metrics = cluster.get(0, "/metrics")?.body;
+        metrics.lines().find_map(|line| line.strip_prefix(dropped)).filter(|count| *count != "0").map(drop)
+    });
+    wait_for("the old server to step down", || (cluster.status(2)?["leader"] == Value::Null).then_some(()));
+    assert_eq!(done(&cluster, &["get", "a"]), "saved\n");
+    done(&cluster, &["put", "b", "new"]);
+
+    cluster.kill(2);
+    start_restored(&mut cluster, 2);
+    wait_for("both keys at the third server", || (cluster.status(2)?["keys"] == 2).then_some(()));
 }
 
 #[tokio::test]

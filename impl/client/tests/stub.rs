@@ -404,6 +404,7 @@ impl State {
             base: 12,
             members: self.members(),
             waiting: 0,
+            sent: 0,
             keys: self.store.len() as u64,
             read_mode: self.read_mode.into(),
             fsync_p50_us: 850,

@@ -4,10 +4,10 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use core::fmt;
 use core::hash::{Hash, Hasher};
-use core::num::NonZeroUsize;
 
 use serde::{Deserialize, Serialize};
 
+use crate::log::Entry;
 use crate::membership::Membership;
 use crate::quorum::Voters;
 #[cfg(feature = "weaken")]
@@ -19,8 +19,7 @@ use crate::types::{NodeId, Span};
 pub struct Config {
     id: NodeId,
     members: Arc<Membership>,
-    max_entries: NonZeroUsize,
-    max_chunk: NonZeroUsize,
+    limits: Limits,
     features: Features,
     #[cfg(feature = "weaken")]
     pub(crate) without: Option<Rule>,
@@ -95,51 +94,80 @@ impl Features {
     }
 }
 
-/// Default maximum number of snapshot bytes in a message. Such a message fits into a datagram.
-const MAX_CHUNK: NonZeroUsize = NonZeroUsize::new(1024).expect("not 0");
+/// Limits on what a leader sends and keeps. Sizes of entries are those of [`Entry::size`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Limits {
+    /// Maximum number of entries in a message.
+    pub message_entries: usize,
+    /// Maximum size of the entries in a message, in bytes. A larger entry is sent alone.
+    pub message_bytes: u64,
+    /// Maximum number of snapshot bytes in a message.
+    pub chunk_bytes: u64,
+    /// Number of unacknowledged bytes at which a leader stops sending to a follower, at first and after losses. With 1,
+    /// it waits for the reply to each message.
+    pub window_bytes_min: u64,
+    /// Number of bytes up to which that window grows. A follower receives at most this much per round trip.
+    pub window_bytes_max: u64,
+    /// Maximum size of the entries that a leader keeps behind its snapshot for a follower, in bytes.
+    pub kept_bytes: u64,
+}
+
+impl Default for Limits {
+    /// Returns limits for datagrams on Ethernet, which leave 272 bytes of a packet for the host's own headers.
+    fn default() -> Limits {
+        Limits {
+            message_entries: 1024,
+            message_bytes: 1200,
+            chunk_bytes: 1100,
+            window_bytes_min: 32 << 10,
+            window_bytes_max: 4 << 20,
+            kept_bytes: 16 << 30,
+        }
+    }
+}
+
+impl Limits {
+    /// Returns how many of the first `entries` fit into the bytes of a message. The first one always does.
+    pub(crate) fn fitting(&self, entries: &[Entry]) -> usize {
+        let mut size = 0;
+        let exceeds = entries.iter().position(|entry| {
+            size += entry.size();
+            size > self.message_bytes
+        });
+        exceeds.map_or(entries.len(), |count| count.max(1))
+    }
+}
 
 /// Reason why settings are invalid.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigError(String);
 
 impl Config {
-    /// Creates the settings of server `id` in a new cluster of `voters`. A message carries at most `max_entries`
-    /// entries.
+    /// Creates the settings of server `id` in a new cluster of `voters`.
     ///
     /// All servers of a new cluster must get the same voters. Later, the log determines who is a member.
     ///
     /// # Errors
     ///
-    /// Returns an error if `id` is not one of `voters`, or if `max_entries` is 0.
-    pub fn new(id: NodeId, voters: Voters, max_entries: usize) -> Result<Config, ConfigError> {
+    /// Returns an error if `id` is not one of `voters`.
+    pub fn new(id: NodeId, voters: Voters) -> Result<Config, ConfigError> {
         if !voters.contains(id) {
             return Err(ConfigError(alloc::format!("{id} is not one of the {} voters", voters.len())));
         }
-        Config::of(id, Membership::of(voters), max_entries)
+        Ok(Config { members: Membership::of(voters).into(), ..Config::joining(id) })
     }
 
     /// Creates the settings of a server that will join an existing cluster (dissertation 4.2.1). It knows no other
     /// server, starts no election, and waits until a leader sends it the log.
-    ///
-    /// # Errors
-    ///
-    /// Returns an error if `max_entries` is 0.
-    pub fn joining(id: NodeId, max_entries: usize) -> Result<Config, ConfigError> {
-        Config::of(id, Membership::default(), max_entries)
-    }
-
-    fn of(id: NodeId, members: Membership, max_entries: usize) -> Result<Config, ConfigError> {
-        let max_entries = NonZeroUsize::new(max_entries)
-            .ok_or_else(|| ConfigError("max_entries must be at least 1".into()))?;
-        Ok(Config {
+    pub fn joining(id: NodeId) -> Config {
+        Config {
             id,
-            members: members.into(),
-            max_entries,
-            max_chunk: MAX_CHUNK,
+            members: Arc::default(),
+            limits: Limits::default(),
             features: Features::default(),
             #[cfg(feature = "weaken")]
             without: None,
-        })
+        }
     }
 
     /// Returns these settings with `features` in place of the current ones.
@@ -148,15 +176,19 @@ impl Config {
         Config { features, ..self }
     }
 
-    /// Returns these settings, but with at most `bytes` bytes of a snapshot in each message.
+    /// Returns these settings with `limits` in place of the current ones.
     ///
     /// # Errors
     ///
-    /// Returns an error if `bytes` is 0.
-    pub fn with_max_chunk(self, bytes: usize) -> Result<Config, ConfigError> {
-        let max_chunk =
-            NonZeroUsize::new(bytes).ok_or_else(|| ConfigError("max_chunk must be at least 1".into()))?;
-        Ok(Config { max_chunk, ..self })
+    /// Returns an error if nothing could be sent within these limits.
+    pub fn with_limits(self, limits: Limits) -> Result<Config, ConfigError> {
+        if limits.message_entries == 0 || limits.chunk_bytes == 0 {
+            return Err(ConfigError("message_entries and chunk_bytes must be at least 1".into()));
+        }
+        if !(1..=limits.window_bytes_max).contains(&limits.window_bytes_min) {
+            return Err(ConfigError("window_bytes_min must be 1 to window_bytes_max".into()));
+        }
+        Ok(Config { limits, ..self })
     }
 
     /// Returns the id of this server.
@@ -170,14 +202,9 @@ impl Config {
         &self.members
     }
 
-    /// Returns the maximum number of log entries in a message.
-    pub fn max_entries(&self) -> usize {
-        self.max_entries.get()
-    }
-
-    /// Returns the maximum number of snapshot bytes in a message.
-    pub fn max_chunk(&self) -> usize {
-        self.max_chunk.get()
+    /// Returns the limits on what a leader sends and keeps.
+    pub fn limits(&self) -> &Limits {
+        &self.limits
     }
 
     /// Returns which optional features are enabled.

@@ -26,16 +26,19 @@ pub struct Durable {
     pub promise: Span,
 }
 
-/// A state machine's state, which replaces the beginning of a log.
+/// Reference to a state machine's state, which replaces the beginning of a log. The host keeps the bytes.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Snapshot {
     /// lastIncludedIndex and lastIncludedTerm: the last entry that the snapshot covers.
     pub last: LogId,
     /// Configuration as of the entry `last`.
     pub membership: Arc<Membership>,
-    /// State machine after the entry `last`, encoded by the host.
+    /// Length of the state after the entry `last`, in bytes.
+    pub length: u64,
+    /// The host's name for that state, such as a file name or a checksum. The core does not look at it, and does not send
+    /// it. A small state can be its own reference.
     #[serde(with = "crate::bytes")]
-    pub state: Arc<[u8]>,
+    pub reference: Arc<[u8]>,
 }
 
 /// Record to write to disk. Recovery is nothing but [applying](Durable::apply) all records in order.
@@ -69,7 +72,7 @@ pub enum Write {
 /// [`Input::Persisted`](crate::Input::Persisted).
 ///
 /// It contains the term of the vote and the last log entry that were written, not a sequence number. So it stays true
-/// even if it arrives late. Only [`Effects::persist`](crate::Effects::persist) creates one.
+/// even if it arrives late. Only carrying out the writes creates one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Persisted {
     pub(crate) vote: Option<Term>,
@@ -125,7 +128,7 @@ impl fmt::Display for Write {
 
 impl fmt::Display for Snapshot {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "to {} {} {} bytes", self.last, self.membership, self.state.len())
+        write!(f, "to {} {} {} bytes", self.last, self.membership, self.length)
     }
 }
 

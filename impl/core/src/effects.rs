@@ -15,10 +15,11 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
+use crate::chunk::{Chunk, ChunkToSend, Stored};
 use crate::durable::{Persisted, Snapshot, Write};
 use crate::log::Entry;
 use crate::membership::{Change, Refusal};
-use crate::message::Message;
+use crate::message::{AppendResult, Body, Message};
 use crate::types::{Command, Index, LogId, NodeId, ReadId, Term};
 
 /// Event that a server reacts to.
@@ -41,20 +42,23 @@ pub enum Input {
     Transfer(NodeId),
     /// An operator wants to change the members of the cluster (dissertation 4.1).
     Reconfigure(Change),
-    /// The host has taken a snapshot of its state machine, and the log can be compacted (§7). The host decides when.
+    /// The host has taken a snapshot of its state machine and made it durable. The log can be compacted (§7).
     Compact {
-        /// Index of the last entry that `state` includes. The entry must be committed, and not compacted yet.
+        /// Index of the last entry that the snapshot includes. The entry must be committed, and not compacted yet.
         through: Index,
-        /// Snapshot of the state machine, encoded by the host. [`Outbox::restored`] returns it after a restart, or at
-        /// another server.
+        /// Length of the snapshot, in bytes.
+        length: u64,
+        /// The host's name for the snapshot ([`Snapshot::reference`]).
         #[serde(with = "crate::bytes")]
-        state: Arc<[u8]>,
+        reference: Arc<[u8]>,
     },
-    /// Writes have reached the disk. The value comes from [`Outbox::persisted`].
+    /// The host has handled a [`Chunk`] of the leader's snapshot.
+    Stored(Stored),
+    /// Writes have reached the disk. The value comes from [`Batch::write`](crate::Batch::write), or [`Outbox::persisted`].
     Persisted(Persisted),
 }
 
-/// Timer of a server. The host chooses its duration. A model checker lets any running timer fire at any time.
+/// Timer of a server. A [`Driver`](crate::Driver) chooses its duration. A model checker lets any running timer fire at any time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Timer {
     /// Fires when a follower or candidate has not heard from a leader for an election timeout (§5.2). The host picks a
@@ -62,8 +66,12 @@ pub enum Timer {
     Election,
     /// Fires when a leader must send heartbeats (§5.2). Its duration is much shorter than the election timeout (§5.6).
     Heartbeat,
-    /// Fires when a leader must send unacknowledged entries again (§5.3: a leader retries indefinitely).
-    Retry,
+    /// Fires when this follower has not acknowledged in time what the leader sent (§5.3: a leader retries
+    /// indefinitely). Runs for a little more than a round trip.
+    Retry(NodeId),
+    /// Fires when a leader must tell followers of a commit, because no new entries have carried it. Runs for a few
+    /// milliseconds.
+    Commit,
     /// Fires when a follower has received nothing from its leader for the minimum election timeout. From then on, the
     /// follower may vote for another leader (dissertation 4.2.3, 9.6). The timer runs for that timeout, and at least
     /// for [`Raft::promise`](crate::Raft::promise) (6.4.1).
@@ -100,18 +108,6 @@ pub enum Ignored {
     Corrupt(LogId),
 }
 
-impl Timer {
-    /// All timers, in the order of their discriminants.
-    pub const ALL: [Timer; 6] = [
-        Timer::Election,
-        Timer::Heartbeat,
-        Timer::Retry,
-        Timer::LeaderContact,
-        Timer::Quorum,
-        Timer::Transfer,
-    ];
-}
-
 /// Everything that the host must do after one step.
 ///
 /// Messages come out in only two ways: [`take_at_once`](Effects::take_at_once) returns the few that need not wait for
@@ -130,6 +126,10 @@ pub struct Effects {
     /// Reads that this server will not answer, because it is no longer the leader. The client can safely ask the next
     /// leader at once.
     pub refused: Vec<ReadId>,
+    /// Parts of this server's snapshot to read and send. They depend on no write.
+    pub chunks_to_send: Vec<ChunkToSend>,
+    /// Parts of the leader's snapshot to store, in order.
+    pub chunks_to_store: Vec<Chunk>,
     /// Timers to start or restart. [`Raft::timers`](crate::Raft::timers) returns which ones are running.
     pub restart: Vec<Timer>,
     /// Reason why this server did not use a snapshot chunk that it received; `None` if it ignored no chunk.
@@ -167,15 +167,16 @@ pub enum Answer {
         /// The leader, if this server knows it.
         leader: Option<NodeId>,
     },
-    /// A leadership transfer is in progress. If the request was for a transfer, this answer confirms it, or names the
-    /// target of the transfer that was already running. Any other request was refused, and the client should send it
-    /// again later.
+    /// A leadership transfer is in progress. If the request was for a transfer, this answer confirms it. Any other
+    /// request was refused, and the client should send it again later.
     Transferring {
         /// The server that will become leader.
         to: NodeId,
     },
-    /// Leadership cannot be transferred to the requested server: it is the leader itself, or not a voter.
-    NotAnotherVoter(NodeId),
+    /// The request was for a transfer to the leader itself. It has cancelled the transfer in progress, if there was one.
+    StaysLeader,
+    /// Leadership cannot be transferred to the requested server, because it is not a voter.
+    NotAVoter(NodeId),
     /// The membership change was refused.
     Refused(Refusal),
     /// The log was compacted up to and including this entry.
@@ -208,8 +209,8 @@ pub struct Outbox {
 }
 
 impl Effects {
-    /// Takes the messages that may be sent before the writes are on disk: a leader's `AppendEntries`, `InstallSnapshot`
-    /// and `TimeoutNow` (dissertation 10.2.1). They depend only on the leader's term, which was on disk before it was
+    /// Takes the messages that may be sent before the writes are on disk: a leader's `AppendEntries`, `TimeoutNow`
+    /// and `Removed` (dissertation 10.2.1). They depend only on the leader's term, which was on disk before it was
     /// elected.
     pub fn take_at_once(&mut self) -> Vec<(NodeId, Message)> {
         core::mem::take(&mut self.at_once)
@@ -224,6 +225,11 @@ impl Effects {
     /// Returns the writes, in order.
     pub fn writes(&self) -> &[Write] {
         &self.writes
+    }
+
+    /// Returns the confirmation of the writes, or `None` if there are none.
+    pub(crate) fn confirmation(&self) -> Option<Persisted> {
+        Persisted::of(&self.writes)
     }
 
     /// Returns the reads that can be answered.
@@ -256,7 +262,12 @@ impl Effects {
     pub fn merge(&mut self, later: Effects) {
         self.writes.extend(later.writes);
         self.at_once.extend(later.at_once);
-        self.after_writes.extend(later.after_writes);
+        for (to, message) in later.after_writes {
+            self.after_writes.retain(|(receiver, earlier)| *receiver != to || !supersedes(&message, earlier));
+            self.after_writes.insert((to, message));
+        }
+        self.chunks_to_send.extend(later.chunks_to_send);
+        self.chunks_to_store.extend(later.chunks_to_store);
         if let Some(snapshot) = later.restored {
             self.restore(snapshot);
         }
@@ -273,4 +284,25 @@ impl Effects {
         self.committed.clear();
         self.restored = Some(snapshot);
     }
+}
+
+/// Returns whether an acknowledgement makes an earlier reply to the same leader useless. Dropping that reply is as safe
+/// as losing it.
+fn supersedes(later: &Message, earlier: &Message) -> bool {
+    let is_useless = match (&later.body, &earlier.body) {
+        (
+            Body::AppendReply { answer: AppendResult::Accepted { matched }, round, .. },
+            Body::AppendReply { answer, round: earlier_round, .. },
+        ) => {
+            let (AppendResult::Accepted { matched: had }
+            | AppendResult::Rejected { hint: LogId { index: had, .. }, .. }) = answer;
+            had < matched && earlier_round <= round
+        }
+        (
+            Body::SnapshotReply { last, held, refused: None },
+            Body::SnapshotReply { last: of, held: had, .. },
+        ) => last == of && had < held,
+        _ => false,
+    };
+    is_useless && later.term == earlier.term
 }

@@ -17,10 +17,10 @@
 //! n1 crashes. If n3 starts an election, n2 refuses, because its own log is longer. n2 starts the next one, gets the
 //! vote of n3, and leads with entry 2 in its log.
 
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 
 use crate::effects::{Effects, Timer};
-use crate::leader::{Progress, QuorumCheck, Reads};
+use crate::leader::{QuorumCheck, Reads};
 use crate::log::Payload;
 use crate::message::Body;
 use crate::raft::{Raft, Role};
@@ -99,14 +99,12 @@ impl Raft {
     /// The no-op announces the new leader. Once it is committed, so are all entries from earlier terms (§5.4.2, §8;
     /// dissertation 6.4).
     fn become_leader(&mut self, effects: &mut Effects) {
-        let progress = Progress::assuming_log_to(self.log.last().index);
-        let peers = self.peers().map(|peer| (peer, progress)).collect();
-        let quorum = QuorumCheck::default();
+        let (peers, quorum) = (BTreeMap::new(), QuorumCheck::default());
         let reads = Reads::at_election(self.config.lease().is_some(), self.commit);
-        self.role = Role::Leader { own_match: Index(0), peers, quorum, transfer: None, reads };
+        self.role = Role::Leader { own_match: Index(0), peers, kept: None, quorum, transfer: None, reads };
         effects.restart.extend(self.timers());
+        // Appending also sends the entry to each server that the leader has no nextIndex for yet, which is all.
         self.append(Payload::Noop, effects);
-        self.replicate(effects);
     }
 
     /// Returns whether `servers` contain a majority of the voters. Learners do not count (dissertation 4.2.1).
@@ -184,8 +182,7 @@ impl Raft {
     pub(crate) fn heard_from_leader(&mut self, leader: NodeId, effects: &mut Effects) {
         let old_promise_runs = self.is_bound_by_older_promise();
         self.become_follower(Some(leader), effects);
-        let timers =
-            self.timers().iter().filter(|timer| !(old_promise_runs && **timer == Timer::LeaderContact));
+        let timers = self.timers().filter(|timer| !(old_promise_runs && *timer == Timer::LeaderContact));
         effects.restart.extend(timers);
     }
 

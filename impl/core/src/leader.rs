@@ -1,24 +1,11 @@
-//! State that only a leader has (Figure 2, "Volatile state on leaders"): progress of followers, and what check-quorum,
-//! reads and leases need.
+//! State that a leader has for check-quorum, reads and leases. What it knows of each follower is in `flow.rs`.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::fmt;
 
 use crate::effects::ReadAt;
-use crate::types::{Index, NodeId, ReadId, Round, Span, Time, debug_as_display};
-
-/// nextIndex and matchIndex of one follower, for the duration of one leadership.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Progress {
-    /// matchIndex: highest index up to which the follower's log is known to match, on disk. It never decreases.
-    pub match_index: Index,
-    /// nextIndex: index of the next entry to send. It is always greater than matchIndex.
-    pub next_index: Index,
-    /// Number of bytes that the follower has of the leader's snapshot. Used only while nextIndex is in the snapshot
-    /// (§7).
-    pub snapshot_bytes: u64,
-}
+use crate::types::{Index, NodeId, ReadId, Round, Span, Time};
 
 /// Follower replies and disk progress that a leader tracks for check-quorum (dissertation 6.2). Empty without it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -71,14 +58,6 @@ pub enum LeaseState {
     GivenUp,
 }
 
-impl Progress {
-    /// Returns the initial values of Figure 2: nextIndex is right after `last`, as if the follower had the log up to
-    /// there, and matchIndex is 0.
-    pub fn assuming_log_to(last: Index) -> Progress {
-        Progress { match_index: Index(0), next_index: last.next(), snapshot_bytes: 0 }
-    }
-}
-
 impl Reads {
     /// Returns the read state of a new leader. With leases, its first `AppendEntries` count as heartbeat round 1.
     pub(crate) fn at_election(wants_lease: bool, commit: Index) -> Reads {
@@ -92,13 +71,6 @@ impl Reads {
     pub(crate) fn open_round(&mut self, round: Round, index: Index, reads: Vec<ReadId>) {
         self.round = round;
         self.open = Some(OpenRound { index, reads, confirmed: BTreeMap::new(), sent: None });
-    }
-}
-
-impl fmt::Display for Progress {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.match_index, self.next_index)?;
-        if self.snapshot_bytes == 0 { Ok(()) } else { write!(f, "+{}", self.snapshot_bytes) }
     }
 }
 
@@ -132,5 +104,3 @@ impl fmt::Display for LeaseState {
         }
     }
 }
-
-debug_as_display!(Progress);

@@ -5,36 +5,34 @@
 //! Ousterhout, and most of Ongaro's dissertation *Consensus: Bridging Theory and Practice*. § refers to sections of the
 //! paper, and D or "dissertation" to those of the dissertation.
 //!
-//! # Inputs and effects
+//! # Inputs and output
 //!
-//! The crate has no threads, clock, disk or network. Its host calls [`Raft::step`] with each [`Input`]: a message, a
-//! timeout, or a client's request. The returned [`Effects`] say what to do:
-//!
-//! 1. send the messages of [`Effects::take_at_once`] at once;
-//! 2. carry out the writes in [`Effects::persist`];
-//! 3. then use the [`Outbox`] that it returns: send messages, apply committed entries, answer reads, and pass
-//!    [`Outbox::persisted`] back as an input.
-//!
-//! A host that continues while its disk writes needs a [`DiskQueue`], which keeps everything in order.
+//! The crate has no threads, clock, disk or network. Its *host* gives a [`Driver`] each [`Input`]: a message, a timeout,
+//! or a client's request. Then it carries out the driver's [`Output`]: it sends messages, writes a batch to its disk, and
+//! applies committed entries. `examples/counter.rs` is a whole host, with two files and a UDP socket.
 //!
 //! Here, a server starts an election. Its `RequestVote` is released only after its own vote is on disk:
 //!
 //! ```
-//! use raftlab_core::{Config, Durable, Input, NodeId, Raft, Time, Timer, Voters};
+//! use raftlab_core::{Config, Driver, Durable, Input, NodeId, Options, Time, Timer, Voters};
 //!
-//! let voters = Voters::new([NodeId(1), NodeId(2), NodeId(3)]);
-//! let config = Config::new(NodeId(1), voters, 16)?;
-//! let (mut n1, _start_timers) = Raft::recover(config, Durable::default());
+//! let config = Config::new(NodeId(1), Voters::new([NodeId(1), NodeId(2), NodeId(3)]))?;
+//! let mut n1 = Driver::start(config, Durable::default(), Options::default(), Time(0));
 //!
-//! let effects = n1.step(Time(150_000), Input::Timeout(Timer::Election));
-//! assert_eq!(format!("{:?}", effects.writes()), "[term 1 vote n1]");
+//! n1.step(Time(150_000), Input::Timeout(Timer::Election));
+//! let output = n1.output();
+//! assert!(output.messages.is_empty());
+//! let batch = output.batch.ok_or("there is no batch")?;
+//! assert_eq!(format!("{:?}", batch.writes()), "[term 1 vote n1]");
 //!
 //! let write_to_disk = |_writes: &[_]| Ok::<(), std::io::Error>(());
-//! let outbox = effects.persist(write_to_disk)?;
-//! assert_eq!(format!("{:?}", outbox.messages[0]), "(n2, @1 RequestVote last=0@0)");
-//! assert_eq!(n1.to_string(), "n1@1 C 0 vote=n1 [] votes={}");
+//! n1.step(Time(151_000), batch.write(write_to_disk)?);
+//! assert_eq!(format!("{:?}", n1.output().messages[0]), "(n2, @1 RequestVote last=0@0)");
+//! assert_eq!(n1.raft().to_string(), "n1@1 C 0 vote=n1 [] votes={n1}");
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
+//!
+//! Inside the driver is the protocol itself: [`Raft::step`] turns one input into [`Effects`].
 //!
 //! # Where to read
 //!
@@ -43,26 +41,26 @@
 //! | file | subject |
 //! |---|---|
 //! | `raft.rs` | state of a server, `step`, and the rule about terms |
-//! | `leader.rs` | state that only a leader has |
 //! | `election.rs` | leader election (§5.2, §5.4.1) |
 //! | `replication.rs` | log replication and commitment (§5.3, §5.4.2) |
+//! | `flow.rs` | pipelining, windows and retries (D 10.2.2) |
 //! | `membership.rs`, `reconfigure.rs` | configurations, and changes from one to the next (§6, D 4) |
-//! | `snapshot.rs` | log compaction, and snapshots for lagging followers (§7, D 5) |
+//! | `snapshot.rs`, `chunk.rs` | log compaction, and snapshots for lagging followers (§7, D 5) |
 //! | `read.rs`, `lease.rs` | linearizable reads (D 6.4) |
 //! | `contact.rs` | pre-vote, vote disregarding, check-quorum (D 9.6, 4.2.3, 6.2) |
 //! | `transfer.rs` | leadership transfer (D 3.10) |
 //! | `session.rs` | exactly-once commands, for the host's state machine (D 6.3) |
 //! | `effects.rs`, `part.rs` | inputs and effects, and the order of disk and network |
-//! | `disk_queue.rs` | effects that wait while the disk writes |
+//! | `driver.rs` | what waits for the disk, deadlines of timers, and the decision to compact |
 //! | `durable.rs` | persistent state, and the records that change it |
-//! | `log.rs`, `message.rs`, `types.rs`, `quorum.rs` | basic types |
+//! | `leader.rs`, `log.rs`, `message.rs`, `types.rs`, `quorum.rs` | basic types |
 //! | `rule.rs` | names of all rules, and the macros `guard!` and `rule!` that mark them in the code |
 //! | `weaken.rs`, `rename.rs` | for model checkers only: disabled rules, and renamed servers |
 //!
 //! # Invariants of this crate
 //!
-//! - It is deterministic: it uses no clock, sockets, files, threads, random numbers or logging, and no unordered
-//!   collections.
+//! - It is deterministic: it uses no clock, sockets, files, threads or logging, and no unordered collections. Election
+//!   timeouts follow from a seed that the host chooses.
 //! - A message that depends on a write cannot be obtained before that write is done ([`Effects`]).
 //! - A server counts itself towards a majority only after its disk has confirmed the write ([`Input::Persisted`]).
 //! - Persistent state changes only by a [`Write`], and recovery only replays writes.
@@ -75,10 +73,7 @@
 //!
 //! - *Joint consensus* (§6, D 4.3). Membership changes one server at a time.
 //! - *Reads at followers* (D 6.4, end). Followers refer clients to the leader.
-//! - *Pipelining* (D 10.2.2). nextIndex advances only when a follower acknowledges entries. Until then, each
-//!   message starts with the first unacknowledged entry.
-//! - *Retries of `RequestVote` and `TimeoutNow`*. If a vote request is lost, the next election timeout starts a new
-//!   election. No timer sends `TimeoutNow` again, so a lost one can make the leadership transfer time out.
+//! - *Retries of `RequestVote`*. If a vote request is lost, the next election timeout starts a new election.
 //! - *Numbered pre-votes*. A delayed pre-vote from an earlier attempt in the same term still counts. That can cost an
 //!   unnecessary election.
 //! - *Catch-up rounds* (D 4.2.1). A learner becomes a voter only when it has every committed entry. On a slow link and
@@ -96,12 +91,14 @@
 extern crate alloc;
 
 pub mod bytes;
+mod chunk;
 mod config;
 mod contact;
-mod disk_queue;
+mod driver;
 mod durable;
 mod effects;
 mod election;
+mod flow;
 mod leader;
 mod lease;
 mod log;
@@ -123,11 +120,13 @@ mod types;
 #[cfg(feature = "weaken")]
 mod weaken;
 
-pub use config::{Config, ConfigError, Features, Lease, ReadMode};
-pub use disk_queue::DiskQueue;
+pub use chunk::{Chunk, ChunkToSend, Stored};
+pub use config::{Config, ConfigError, Features, Lease, Limits, ReadMode};
+pub use driver::{Apply, Batch, Compaction, DiskIo, Driver, Options, Output, Timing, TimingError};
 pub use durable::{Durable, Persisted, Snapshot, Write};
 pub use effects::{Answer, Effects, Ignored, Input, Outbox, ReadAt, Timer};
-pub use leader::{LeaseState, OpenRound, Progress, QuorumCheck, Reads};
+pub use flow::{Flow, Progress, Window};
+pub use leader::{LeaseState, OpenRound, QuorumCheck, Reads};
 pub use log::{Entry, Log, Payload, is_continuation};
 pub use membership::{Change, Membership, Refusal, Standing};
 pub use message::{AppendResult, Body, Message};

@@ -47,6 +47,21 @@ struct Stored {
     entries: Vec<Entry>,
 }
 
+impl Entry {
+    /// Size of a no-op, in bytes: an upper limit for what index, term and lengths take in a compact encoding.
+    pub const OVERHEAD_BYTES: u64 = 32;
+
+    /// Returns the number of bytes that this entry counts as in messages, windows and logs.
+    pub fn size(&self) -> u64 {
+        let payload = match &self.payload {
+            Payload::Noop => 0,
+            Payload::Command(command) => command.0.len(),
+            Payload::Membership(membership) => membership.servers().count() * 10,
+        };
+        Entry::OVERHEAD_BYTES + payload as u64
+    }
+}
+
 impl Log {
     /// Creates an empty log that continues a snapshot up to `base`.
     pub fn starting_after(base: LogId) -> Log {
@@ -166,7 +181,7 @@ impl Log {
         *self = Log::of(base, kept);
     }
 
-    fn of(base: LogId, entries: &[Entry]) -> Log {
+    pub(crate) fn of(base: LogId, entries: &[Entry]) -> Log {
         let mut log = Log::starting_after(base);
         log.replace_after(base.index, entries);
         log

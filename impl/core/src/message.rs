@@ -1,13 +1,12 @@
 //! Messages between servers (Figure 2).
 
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::chunk::Chunk;
 use crate::log::{Entry, bracketed};
-use crate::membership::Membership;
 use crate::types::{Index, LogId, Round, Span, Term, debug_as_display};
 
 /// Message with its sender's term. The transport adds the sender.
@@ -53,7 +52,7 @@ pub enum Body {
     AppendEntries {
         /// prevLogTerm and prevLogIndex: the entry right before `entries` in the leader's log.
         prev: LogId,
-        /// Entries in order, at most [`Config::max_entries`](crate::Config::max_entries).
+        /// Entries in order, within the [`Limits`](crate::Limits) of a message.
         entries: Vec<Entry>,
         /// leaderCommit.
         commit: Index,
@@ -72,22 +71,7 @@ pub enum Body {
         promise: Span,
     },
     /// Chunk of the leader's snapshot, for a follower that needs compacted entries (§7, Figure 13).
-    ///
-    /// Figure 13 marks the last chunk as `done`. Here, every chunk has the total length instead, so each can be checked
-    /// by itself.
-    InstallSnapshot {
-        /// lastIncludedIndex and lastIncludedTerm: the last entry that the snapshot covers.
-        last: LogId,
-        /// Configuration as of the entry `last` (dissertation 5.1).
-        membership: Arc<Membership>,
-        /// Offset of the chunk in the snapshot, in bytes.
-        offset: u64,
-        /// Total length of the snapshot, in bytes.
-        length: u64,
-        /// Bytes of the chunk, at most [`Config::max_chunk`](crate::Config::max_chunk).
-        #[serde(with = "crate::bytes")]
-        data: Arc<[u8]>,
-    },
+    InstallSnapshot(Chunk),
     /// Reply to `InstallSnapshot` while chunks are missing.
     ///
     /// Once the whole snapshot is on disk, the follower replies with an accepted `AppendReply` instead, as if it had
@@ -95,8 +79,10 @@ pub enum Body {
     SnapshotReply {
         /// Last entry that the snapshot covers.
         last: LogId,
-        /// Number of bytes that the follower has, which is the offset of the next chunk.
+        /// Number of bytes that the follower has.
         held: u64,
+        /// Offset of the chunk, if the follower has refused it because earlier bytes are missing.
+        refused: Option<u64>,
     },
     /// Request of a leader to start an election at once, to transfer leadership (dissertation 3.10).
     TimeoutNow,
@@ -105,6 +91,11 @@ pub enum Body {
     /// Figure 2 uses a refused vote or a failed append for this. The sender steps down in either case, so one message
     /// is enough, and it cannot be mistaken for a statement about a log.
     NewerTerm,
+    /// Notice that the receiver is no longer a member, and must start no more elections. Its term does not matter.
+    Removed {
+        /// Committed entry as of which the configuration lacks the receiver.
+        at: LogId,
+    },
 }
 
 /// Result of `AppendEntries` at a follower.
@@ -144,6 +135,7 @@ macro_rules! names {
 
 names! {
     RequestVote VoteReply PreVote PreVoteReply AppendEntries AppendReply InstallSnapshot SnapshotReply TimeoutNow NewerTerm
+    Removed
 }
 
 impl Body {
@@ -154,11 +146,12 @@ impl Body {
             | Body::PreVoteReply { .. }
             | Body::AppendReply { .. }
             | Body::SnapshotReply { .. }
+            | Body::Removed { .. }
             | Body::NewerTerm => true,
             Body::RequestVote { .. }
             | Body::PreVote { .. }
             | Body::AppendEntries { .. }
-            | Body::InstallSnapshot { .. }
+            | Body::InstallSnapshot(_)
             | Body::TimeoutNow => false,
         }
     }
@@ -182,11 +175,12 @@ impl fmt::Display for Body {
                 write_round(f, *round)?;
                 if *promise == Span(0) { Ok(()) } else { write!(f, " promise={promise}") }
             }
-            Body::InstallSnapshot { last, membership, offset, length, data } => {
-                let end = offset.saturating_add(data.len() as u64);
-                write!(f, " to {last} {membership} bytes {offset}..{end} of {length}")
+            Body::InstallSnapshot(chunk) => write!(f, " {chunk}"),
+            Body::SnapshotReply { last, held, refused } => {
+                write!(f, " to {last} holds {held} bytes")?;
+                refused.map_or(Ok(()), |offset| write!(f, " refused={offset}"))
             }
-            Body::SnapshotReply { last, held } => write!(f, " to {last} holds {held} bytes"),
+            Body::Removed { at } => write!(f, " at={at}"),
             Body::TimeoutNow | Body::NewerTerm => Ok(()),
         }
     }

@@ -15,7 +15,7 @@ pub enum Part {
     AtOnce,
     /// Messages that may be sent only after the writes are on disk.
     AfterWrites,
-    /// Everything for the state machine: snapshot, committed entries, reads.
+    /// Everything for the state machine: snapshot, committed entries, reads, and chunks to store.
     Machine,
     /// Everything else for the host: answer, refused reads, timers, ignored chunk.
     Host,
@@ -52,9 +52,12 @@ impl Serialize for Shown<'_> {
         let Shown(effects, part) = self;
         match part {
             Part::Writes => effects.writes.serialize(serializer),
-            Part::AtOnce => effects.at_once.serialize(serializer),
+            Part::AtOnce => (&effects.at_once, &effects.chunks_to_send).serialize(serializer),
             Part::AfterWrites => effects.after_writes.serialize(serializer),
-            Part::Machine => (&effects.restored, &effects.committed, &effects.reads).serialize(serializer),
+            Part::Machine => {
+                (&effects.restored, &effects.committed, &effects.reads, &effects.chunks_to_store)
+                    .serialize(serializer)
+            }
             Part::Host => {
                 (effects.answer, &effects.refused, &effects.restart, effects.ignored).serialize(serializer)
             }
@@ -67,11 +70,11 @@ impl fmt::Debug for Shown<'_> {
         let Shown(effects, part) = self;
         match part {
             Part::Writes => write!(f, "{:?}", effects.writes),
-            Part::AtOnce => write!(f, "{:?}", effects.at_once),
+            Part::AtOnce => write!(f, "{:?} chunks {:?}", effects.at_once, effects.chunks_to_send),
             Part::AfterWrites => write!(f, "{:?}", effects.after_writes),
             Part::Machine => {
-                let Effects { restored, committed, reads, .. } = effects;
-                write!(f, "restored {restored:?} committed {committed:?} reads {reads:?}")
+                let Effects { restored, committed, reads, chunks_to_store: chunks, .. } = effects;
+                write!(f, "restored {restored:?} committed {committed:?} reads {reads:?} chunks {chunks:?}")
             }
             Part::Host => {
                 let Effects { answer, refused, restart, ignored, .. } = effects;

@@ -14,13 +14,13 @@
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::sync::Arc;
-use alloc::vec::Vec;
 use core::fmt;
 
 use crate::config::Config;
 use crate::durable::{Durable, Persisted, Snapshot, Write};
 use crate::effects::{Effects, Ignored, Input, Timer};
-use crate::leader::{Progress, QuorumCheck, Reads};
+use crate::flow::{Progress, waits_for_commit};
+use crate::leader::{QuorumCheck, Reads};
 use crate::log::Log;
 use crate::message::{Body, Message};
 use crate::types::{Index, LogId, NodeId, Span, Term, Time, debug_as_display};
@@ -38,22 +38,26 @@ pub struct Raft {
     pub(crate) snapshot: Option<Arc<Snapshot>>,
     pub(crate) log: Log,
     /// Received part of the snapshot that the leader of the current term is sending; `None` if there is none.
-    pub(crate) incoming: Option<Arc<Incoming>>,
+    pub(crate) incoming: Option<Incoming>,
     /// commitIndex: the last entry that this server knows to be committed. Committed entries are never lost or changed,
     /// so the state machine may apply them.
     pub(crate) commit: Index,
     /// With leases: how long this server refuses votes after a leader's last message, or after a restart (`lease.rs`).
     pub(crate) promise: Span,
+    /// Committed entry as of which the configuration lacks this server, if another server has reported one.
+    pub(crate) removed_at: Option<LogId>,
     pub(crate) role: Role,
 }
 
 /// The part of a leader's snapshot that a follower has received.
-#[derive(Clone, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Incoming {
     /// Last entry that the snapshot covers.
     pub last: LogId,
-    /// Received bytes, from the beginning of the snapshot.
-    pub data: Vec<u8>,
+    /// Number of bytes that were passed to the host.
+    pub received: u64,
+    /// Number of bytes that the host has confirmed.
+    pub stored: u64,
 }
 
 /// Role of a server in its current term, with the state that exists only in that role.
@@ -85,6 +89,8 @@ pub enum Role {
         /// For each follower: the next entry to send (nextIndex), and the last entry that it is known to share with the
         /// leader (matchIndex).
         peers: BTreeMap<NodeId, Progress>,
+        /// Entries that the snapshot has replaced, but that a follower still needs.
+        kept: Option<Arc<Log>>,
         /// Follower replies and disk progress, from which check-quorum decides whether this leader steps down.
         quorum: QuorumCheck,
         /// Server to which the leader is transferring leadership, if any.
@@ -114,10 +120,11 @@ impl Raft {
             log,
             incoming: None,
             promise,
+            removed_at: None,
             role: Role::Follower { leader: None, in_contact },
             config,
         };
-        let restart = raft.timers().into();
+        let restart = raft.timers().collect();
         (raft, Effects { restored, restart, ..Effects::default() })
     }
 
@@ -130,11 +137,13 @@ impl Raft {
     pub fn step(&mut self, now: Time, input: Input) -> Effects {
         let mut effects = Effects::default();
         let (term, voted_for) = (self.term, self.voted_for);
+        let announces_commit = self.runs(Timer::Commit) && input != Input::Timeout(Timer::Commit);
         match input {
             Input::Receive { from, message } => self.receive(from, message, &mut effects),
             Input::Timeout(Timer::Election) => self.election_timeout(&mut effects),
             Input::Timeout(Timer::Heartbeat) => self.heartbeat_timeout(&mut effects),
-            Input::Timeout(Timer::Retry) => self.retry_timeout(&mut effects),
+            Input::Timeout(Timer::Retry(peer)) => self.retry_timeout(peer, &mut effects),
+            Input::Timeout(Timer::Commit) => self.commit_timeout(&mut effects),
             Input::Timeout(Timer::LeaderContact) => self.leader_contact_lost(&mut effects),
             Input::Timeout(Timer::Quorum) => self.check_quorum(&mut effects),
             Input::Timeout(Timer::Transfer) => self.abort_transfer(),
@@ -142,10 +151,16 @@ impl Raft {
             Input::Propose(command) => self.propose(command, &mut effects),
             Input::Reconfigure(change) => self.reconfigure(&change, &mut effects),
             Input::Transfer(to) => self.start_transfer(to, &mut effects),
-            Input::Compact { through, state } => self.compact(through, state, &mut effects),
+            Input::Compact { through, length, reference } => {
+                self.compact(through, length, reference, &mut effects);
+            }
+            Input::Stored(stored) => self.stored(stored, &mut effects),
             Input::Persisted(persisted) => self.persisted(persisted, &mut effects),
         }
         self.serve_reads(now, &mut effects);
+        if !announces_commit && self.runs(Timer::Commit) {
+            effects.restart.push(Timer::Commit);
+        }
         // Terms and votes are written only here, whichever handler changed them, and before any entry of the new term.
         if (term, voted_for) != (self.term, self.voted_for) {
             effects.writes.insert(0, Write::Vote { term: self.term, voted_for: self.voted_for });
@@ -160,7 +175,11 @@ impl Raft {
     /// Handlers of replies must check the term themselves.
     fn receive(&mut self, from: NodeId, message: Message, effects: &mut Effects) {
         // The sender need not be a member of this server's configuration: either may be outdated (dissertation 4.1).
-        if from == self.id() || self.disregards(&message) {
+        if from == self.id() {
+            return;
+        }
+        self.tell_if_removed(from, &message, effects);
+        if self.disregards(&message) {
             return;
         }
         self.observe_term(&message, effects);
@@ -181,12 +200,11 @@ impl Raft {
             Body::AppendReply { answer, round, promise } => {
                 self.handle_append_reply(from, message.term, answer, (round, promise), effects);
             }
-            Body::InstallSnapshot { last, membership, offset, length, data } => {
-                self.handle_install_snapshot(from, (last, membership), (offset, length, &data), effects);
+            Body::InstallSnapshot(chunk) => self.handle_install_snapshot(from, chunk, effects),
+            Body::SnapshotReply { last, held, refused } => {
+                self.handle_snapshot_reply(from, message.term, (last, held, refused), effects);
             }
-            Body::SnapshotReply { last, held } => {
-                self.handle_snapshot_reply(from, message.term, (last, held), effects);
-            }
+            Body::Removed { at } => self.handle_removed(at, effects),
             Body::TimeoutNow => self.handle_timeout_now(from, effects),
             // This message carries only a term, which `observe_term` has already handled.
             Body::NewerTerm => {}
@@ -211,7 +229,7 @@ impl Raft {
 
     /// Tells the sender of a request from an earlier term that there is a newer one (§5.1).
     fn reject_stale_request(&self, from: NodeId, message: &Message, effects: &mut Effects) {
-        if matches!(message.body, Body::InstallSnapshot { .. }) {
+        if matches!(message.body, Body::InstallSnapshot(_)) {
             effects.ignored = Some(Ignored::OtherTerm(message.term));
         }
         rule!(self, StaleRequestAnswered, self.send_after_writes(from, Body::NewerTerm, effects));
@@ -324,18 +342,25 @@ impl Raft {
         }
     }
 
-    /// Returns the timers that run in the current role.
-    pub fn timers(&self) -> &'static [Timer] {
-        match self.role {
-            Role::Leader { transfer, .. } => match (self.config.features().check_quorum, transfer) {
-                (false, None) => &[Timer::Heartbeat, Timer::Retry],
-                (true, None) => &[Timer::Heartbeat, Timer::Retry, Timer::Quorum],
-                (false, Some(_)) => &[Timer::Heartbeat, Timer::Retry, Timer::Transfer],
-                (true, Some(_)) => &[Timer::Heartbeat, Timer::Retry, Timer::Quorum, Timer::Transfer],
-            },
-            Role::Follower { in_contact: true, .. } => &[Timer::Election, Timer::LeaderContact],
-            _ => &[Timer::Election],
+    /// Returns whether a timer runs in the current state.
+    pub fn runs(&self, timer: Timer) -> bool {
+        match timer {
+            Timer::Election => !self.is_leader(),
+            Timer::LeaderContact => matches!(self.role, Role::Follower { in_contact: true, .. }),
+            Timer::Heartbeat => self.is_leader(),
+            Timer::Retry(peer) => self.progress(peer).is_some_and(|progress| progress.awaits_reply()),
+            Timer::Commit => self.all_progress().any(|(_, progress)| waits_for_commit(progress)),
+            Timer::Quorum => self.is_leader() && self.config.features().check_quorum,
+            Timer::Transfer => self.transfer_target().is_some(),
         }
+    }
+
+    /// Returns the timers that run in the current state.
+    pub fn timers(&self) -> impl Iterator<Item = Timer> + '_ {
+        use Timer::{Commit, Election, Heartbeat, LeaderContact, Quorum, Retry, Transfer};
+        let retries = self.all_progress().map(|(peer, _)| Retry(peer));
+        let all = [Election, LeaderContact, Heartbeat, Commit, Quorum, Transfer].into_iter().chain(retries);
+        all.filter(|timer| self.runs(*timer))
     }
 }
 
@@ -357,7 +382,10 @@ impl fmt::Display for Raft {
         }
         write!(f, " {}", self.log)?;
         if let Some(incoming) = &self.incoming {
-            write!(f, " incoming={}@{}", incoming.data.len(), incoming.last)?;
+            write!(f, " incoming={}@{}", incoming.received, incoming.last)?;
+        }
+        if let Some(at) = self.removed_at {
+            write!(f, " removed={at}")?;
         }
         match &self.role {
             Role::Follower { leader: Some(leader), in_contact } => {
@@ -367,8 +395,9 @@ impl fmt::Display for Raft {
                 f.write_str(if *in_contact { " waits!" } else { "" })
             }
             Role::PreCandidate { votes } | Role::Candidate { votes } => write!(f, " votes={votes:?}"),
-            Role::Leader { own_match, peers, quorum, transfer, reads } => {
+            Role::Leader { own_match, peers, kept, quorum, transfer, reads } => {
                 write!(f, " disk={own_match}")?;
+                kept.iter().try_for_each(|kept| write!(f, " kept={kept}"))?;
                 peers.iter().try_for_each(|(peer, progress)| write!(f, " {peer}={progress}"))?;
                 if !quorum.heard.is_empty() {
                     write!(f, " heard={:?}", quorum.heard)?;
@@ -385,7 +414,7 @@ impl fmt::Display for Raft {
 
 impl fmt::Display for Incoming {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} bytes of the snapshot to {}", self.data.len(), self.last)
+        write!(f, "{} bytes of the snapshot to {}", self.received, self.last)
     }
 }
 

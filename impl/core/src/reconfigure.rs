@@ -20,11 +20,11 @@ use alloc::collections::BTreeSet;
 use alloc::sync::Arc;
 
 use crate::effects::{Answer, Effects};
-use crate::leader::Progress;
 use crate::log::Payload;
 use crate::membership::{Change, Membership, Refusal, Standing};
+use crate::message::{Body, Message};
 use crate::raft::{Raft, Role};
-use crate::types::{Index, NodeId};
+use crate::types::{Index, LogId, NodeId};
 use crate::{guard, rule};
 
 /// Methods for the current configuration.
@@ -58,11 +58,8 @@ impl Raft {
     ///
     /// In the second case the cluster may need it as leader to commit that change (dissertation 4.2.2, Figure 4.6).
     pub fn may_campaign(&self) -> bool {
-        guard!(
-            self,
-            VotersCampaign,
-            self.is_voter() || rule!(self, LeavingVoterCampaigns, self.was_voter_before_uncommitted_change())
-        )
+        let is_leaving = rule!(self, LeavingVoterCampaigns, self.was_voter_before_uncommitted_change());
+        guard!(self, VotersCampaign, self.is_voter() || is_leaving) && !self.was_told_of_removal()
     }
 
     fn was_voter_before_uncommitted_change(&self) -> bool {
@@ -138,29 +135,97 @@ impl Raft {
 
     /// Makes the leader replicate to exactly the other servers of its configuration.
     ///
-    /// For a new server, nextIndex starts at the last entry, which is the configuration that added it.
-    pub(crate) fn update_peers(&mut self) {
-        if !self.is_leader() {
+    /// For a new server, nextIndex starts at the last entry: the configuration that added it, or a new leader's no-op.
+    pub(crate) fn update_peers(&mut self, effects: &mut Effects) {
+        if !self.is_leader() || self.peers().count() == self.all_progress().count() && self.has_all_peers() {
             return;
         }
-        let progress = Progress::assuming_log_to(self.log.last().index.prev());
         let members: BTreeSet<NodeId> = self.peers().collect();
         if let Role::Leader { peers, .. } = &mut self.role {
             peers.retain(|peer, _| members.contains(peer));
-            for peer in members {
-                peers.entry(peer).or_insert(progress);
+        }
+        for peer in members {
+            if self.progress(peer).is_none() {
+                self.add_follower(peer, effects);
             }
         }
     }
 
-    /// Steps down once a configuration without this leader as a voter is committed (dissertation 4.2.2).
-    ///
-    /// Until then it leads, but does not count itself towards majorities.
-    pub(crate) fn step_down_if_removed(&mut self, effects: &mut Effects) {
-        let is_committed = self.latest_change().is_some_and(|change| change <= self.commit);
-        let is_removed = is_committed && !self.is_voter();
-        if rule!(self, RemovedLeaderStepsDown, is_removed) {
+    fn has_all_peers(&self) -> bool {
+        self.peers().all(|peer| self.progress(peer).is_some())
+    }
+
+    /// Tells a server that its removal was just committed. If the leader itself is no longer a voter, it steps down
+    /// (dissertation 4.2.2): until now it led, but did not count itself towards majorities.
+    pub(crate) fn finish_change(&mut self, commit_before: Index, effects: &mut Effects) {
+        let Some(at) = self.latest_change().filter(|change| *change <= self.commit) else { return };
+        if at > commit_before {
+            let is_gone = |server: &NodeId| self.membership().standing(*server) == Standing::NonMember;
+            for server in self.membership_at(at.prev()).servers().filter(is_gone) {
+                if server != self.id() {
+                    self.send_at_once(server, Body::Removed { at: self.log.id_at(at) }, effects);
+                }
+            }
+        }
+        if rule!(self, RemovedLeaderStepsDown, !self.is_voter()) {
             self.step_down(effects);
         }
+    }
+}
+
+/// Removed servers. A leader sends them nothing, so without this they would start elections forever.
+impl Raft {
+    /// Answers a request for a vote with `Removed`, if a committed configuration lacks its sender. This reaches a server
+    /// that was down or cut off when it was removed.
+    pub(crate) fn tell_if_removed(&self, candidate: NodeId, message: &Message, effects: &mut Effects) {
+        let configured = self.configured_at();
+        if matches!(message.body, Body::RequestVote { .. } | Body::PreVote { .. })
+            && self.membership().standing(candidate) == Standing::NonMember
+            && configured > LogId::ZERO
+            && guard!(self, RemovalIsCommitted, configured.index <= self.commit)
+        {
+            let at = configured.max(self.log.id_at(self.commit));
+            rule!(
+                self,
+                RemovedServerIsTold,
+                self.send_after_writes(candidate, Body::Removed { at }, effects)
+            );
+        }
+    }
+
+    /// Handles `Removed`, from any term: as of the committed entry `at`, the configuration lacks this server.
+    pub(crate) fn handle_removed(&mut self, at: LogId, effects: &mut Effects) {
+        if !self.is_leader() && !self.was_told_of_removal() && self.is_current(at) {
+            self.removed_at = Some(at);
+            if !matches!(self.role, Role::Follower { .. }) {
+                self.become_follower(None, effects);
+            }
+        }
+    }
+
+    /// Returns whether this server's configuration cannot come after the committed entry `at`. Otherwise this server may
+    /// have been added since. A higher index alone does not show that: the entry may be a deposed leader's.
+    fn is_current(&self, at: LogId) -> bool {
+        let own = self.configured_at();
+        guard!(self, RemovalIsCurrent, own.index <= at.index || own.term < at.term)
+    }
+
+    /// Returns the entry with the configuration in use. If that is in the snapshot, returns the snapshot's last entry.
+    fn configured_at(&self) -> LogId {
+        self.latest_change().map_or(self.log.base(), |index| self.log.id_at(index))
+    }
+
+    /// Returns whether another server has reported that this one is removed. It then starts no election.
+    ///
+    /// That is no loss: either its log lacks the committed configuration, and it cannot win, or it is not a voter.
+    pub(crate) fn was_told_of_removal(&self) -> bool {
+        self.removed_at.is_some_and(|at| self.is_current(at))
+    }
+
+    /// Returns whether this server knows that it was a member, and that its removal is committed.
+    pub fn is_removed(&self) -> bool {
+        let is_member = |index| self.membership_at(index).standing(self.id()) != Standing::NonMember;
+        let has_left = |at: Index| at <= self.commit && !is_member(at) && is_member(at.prev());
+        self.was_told_of_removal() || self.latest_change().is_some_and(has_left)
     }
 }

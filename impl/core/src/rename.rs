@@ -23,7 +23,7 @@
 //!     }
 //! }
 //!
-//! let config = |id| Config::new(NodeId(id), Voters::new([1, 2, 3].map(NodeId)), 16).unwrap();
+//! let config = |id| Config::new(NodeId(id), Voters::new([1, 2, 3].map(NodeId))).unwrap();
 //! let (mut n1, _) = Raft::recover(config(1), Durable::default());
 //! let _ = n1.step(Time::default(), Input::Timeout(Timer::Election));
 //! let n2 = n1.renamed(config(2).into(), &Swapped);
@@ -34,16 +34,17 @@
 use alloc::collections::BTreeSet;
 use alloc::sync::Arc;
 
+use crate::chunk::{Chunk, ChunkToSend};
 use crate::config::Config;
-use crate::disk_queue::DiskQueue;
+use crate::driver::{Apply, Batch, Driver, Output};
 use crate::durable::{Durable, Snapshot, Write};
-use crate::effects::{Answer, Effects};
+use crate::effects::{Answer, Effects, Timer};
 use crate::leader::{OpenRound, QuorumCheck, Reads};
 use crate::log::{Entry, Log, Payload};
 use crate::membership::{Membership, Refusal};
 use crate::message::{Body, Message};
 use crate::quorum::Voters;
-use crate::raft::{Incoming, Raft, Role};
+use crate::raft::{Raft, Role};
 use crate::types::{Command, NodeId};
 
 /// Mapping of all servers to new ids. It also replaces the ids in commands and in the state machine's bytes.
@@ -54,7 +55,12 @@ pub trait Names {
     /// Returns the command with all server ids in it replaced. Different commands must stay different.
     fn command(&self, command: &Command) -> Command;
 
-    /// Returns the state machine's bytes, or a part of them, with all server ids in them replaced. The length must not
+    /// Returns the length of a snapshot. It changes only if the snapshot is translated into another format.
+    fn snapshot_length(&self, length: u64) -> u64 {
+        length
+    }
+
+    /// Returns a snapshot's reference, or a chunk's bytes, with all server ids in them replaced. The length must not
     /// change.
     fn state(&self, state: &[u8]) -> Arc<[u8]> {
         state.into()
@@ -70,7 +76,8 @@ impl Raft {
     /// Panics if `config` belongs to another server.
     #[must_use]
     pub fn renamed(&self, config: Arc<Config>, names: &impl Names) -> Raft {
-        let Raft { config: old, term, voted_for, snapshot, log, incoming, commit, promise, role } = self;
+        let Raft { config: old, term, voted_for, snapshot, log, incoming, commit, promise, removed_at, role } =
+            self;
         assert_eq!(config.id(), names.node(old.id()), "a server gets the configuration of its new name");
         let voted_for = voted_for.map(|vote| names.node(vote));
         Raft {
@@ -79,9 +86,10 @@ impl Raft {
             voted_for,
             snapshot: snapshot.as_ref().map(|snapshot| snapshot.renamed(names).into()),
             log: log.renamed(names),
-            incoming: incoming.as_ref().map(|incoming| incoming.renamed(names).into()),
+            incoming: *incoming,
             commit: *commit,
             promise: *promise,
+            removed_at: *removed_at,
             role: role.renamed(names),
         }
     }
@@ -95,15 +103,21 @@ impl Role {
             }
             Role::PreCandidate { votes } => Role::PreCandidate { votes: renamed_all(votes, names) },
             Role::Candidate { votes } => Role::Candidate { votes: renamed_all(votes, names) },
-            Role::Leader { own_match, peers, quorum: QuorumCheck { heard, awaited }, transfer, reads } => {
-                Role::Leader {
-                    own_match: *own_match,
-                    peers: peers.iter().map(|(peer, progress)| (names.node(*peer), *progress)).collect(),
-                    quorum: QuorumCheck { heard: renamed_all(heard, names), awaited: *awaited },
-                    transfer: transfer.map(|to| names.node(to)),
-                    reads: reads.renamed(names),
-                }
-            }
+            Role::Leader {
+                own_match,
+                peers,
+                kept,
+                quorum: QuorumCheck { heard, awaited },
+                transfer,
+                reads,
+            } => Role::Leader {
+                own_match: *own_match,
+                peers: peers.iter().map(|(peer, progress)| (names.node(*peer), *progress)).collect(),
+                kept: kept.as_ref().map(|kept| kept.renamed(names).into()),
+                quorum: QuorumCheck { heard: renamed_all(heard, names), awaited: *awaited },
+                transfer: transfer.map(|to| names.node(to)),
+                reads: reads.renamed(names),
+            },
         }
     }
 }
@@ -130,15 +144,29 @@ impl Snapshot {
     /// Returns this snapshot with all servers renamed.
     #[must_use]
     pub fn renamed(&self, names: &impl Names) -> Snapshot {
-        let Snapshot { last, membership, state } = self;
-        Snapshot { last: *last, membership: membership.renamed(names).into(), state: names.state(state) }
+        let Snapshot { last, ref membership, length, ref reference } = *self;
+        Snapshot {
+            last,
+            membership: membership.renamed(names).into(),
+            length: names.snapshot_length(length),
+            reference: names.state(reference),
+        }
     }
 }
 
-impl Incoming {
-    fn renamed(&self, names: &impl Names) -> Incoming {
-        let Incoming { last, data } = self;
-        Incoming { last: *last, data: names.state(data).to_vec() }
+impl Chunk {
+    /// Returns this chunk with all servers renamed.
+    #[must_use]
+    pub fn renamed(&self, names: &impl Names) -> Chunk {
+        let Chunk { last, ref membership, offset, length, ref data } = *self;
+        Chunk { last, membership: membership.renamed(names).into(), offset, length, data: names.state(data) }
+    }
+}
+
+impl ChunkToSend {
+    fn renamed(&self, names: &impl Names) -> ChunkToSend {
+        let ChunkToSend { to, ref snapshot, offset, length, term } = *self;
+        ChunkToSend { to: names.node(to), snapshot: snapshot.renamed(names).into(), offset, length, term }
     }
 }
 
@@ -185,12 +213,72 @@ impl Log {
     }
 }
 
-impl DiskQueue {
-    /// Returns this queue with all servers renamed.
+impl Driver {
+    /// Returns this driver with all servers renamed, as [`Raft::renamed`] does.
+    ///
+    /// # Panics
+    ///
+    /// Panics if the driver has deadlines: a model checker lets timers fire at any time.
     #[must_use]
-    pub fn renamed(&self, names: &impl Names) -> DiskQueue {
-        let DiskQueue { waiting, writing } = self;
-        DiskQueue { waiting: waiting.as_ref().map(|effects| effects.renamed(names)), writing: *writing }
+    pub fn renamed(&self, config: Arc<Config>, names: &impl Names) -> Driver {
+        let Driver { raft, disk_io, ready, writing, waiting, applied_before, growth, timers } = self;
+        assert!(timers.is_none(), "deadlines cannot be renamed");
+        let mut renamed = Driver {
+            raft: raft.renamed(config, names),
+            disk_io: *disk_io,
+            ready: ready.renamed(names),
+            writing: writing.as_ref().map(|effects| effects.renamed(names)),
+            waiting: waiting.as_ref().map(|effects| effects.renamed(names)),
+            applied_before: *applied_before,
+            growth: *growth,
+            timers: None,
+        };
+        renamed.order_by_receiver();
+        renamed
+    }
+
+    /// Sorts the messages that have not left yet by their receivers. Only the order of each receiver's messages has a
+    /// meaning; the rest depends on names, and would make equal states differ.
+    pub fn order_by_receiver(&mut self) {
+        self.ready.messages.sort_by_key(|(to, _)| *to);
+        self.ready.chunks_to_send.sort_by_key(|chunk| chunk.to);
+        for effects in self.writing.iter_mut().chain(&mut self.waiting) {
+            effects.at_once.sort_by_key(|(to, _)| *to);
+        }
+    }
+}
+
+impl Output {
+    /// Returns this output with all servers renamed. Messages keep their order, as in [`Effects::renamed`].
+    fn renamed(&self, names: &impl Names) -> Output {
+        let Output { messages, batch, apply, refused, chunks_to_send, chunks_to_store } = self;
+        let apply = apply.iter().map(|apply| match apply {
+            Apply::Restore(snapshot) => Apply::Restore(snapshot.renamed(names).into()),
+            Apply::Entry(entry) => Apply::Entry(entry.renamed(names)),
+            Apply::Read(_) | Apply::TakeSnapshot(_) => apply.clone(),
+        });
+        Output {
+            messages: messages
+                .iter()
+                .map(|(to, message)| (names.node(*to), message.renamed(names)))
+                .collect(),
+            batch: batch.as_ref().map(|batch| batch.renamed(names)),
+            apply: apply.collect(),
+            refused: refused.clone(),
+            chunks_to_send: chunks_to_send.iter().map(|chunk| chunk.renamed(names)).collect(),
+            chunks_to_store: chunks_to_store.iter().map(|chunk| chunk.renamed(names)).collect(),
+        }
+    }
+}
+
+impl Batch {
+    /// Returns this batch with all servers renamed.
+    pub fn renamed(&self, names: &impl Names) -> Batch {
+        let Batch { writes, confirmation } = self;
+        Batch {
+            writes: writes.iter().map(|write| write.renamed(names)).collect(),
+            confirmation: *confirmation,
+        }
     }
 }
 
@@ -256,14 +344,11 @@ impl Message {
             Body::AppendReply { answer, round, promise } => {
                 Body::AppendReply { answer: *answer, round: *round, promise: *promise }
             }
-            Body::InstallSnapshot { last, membership, offset, length, data } => Body::InstallSnapshot {
-                last: *last,
-                membership: membership.renamed(names).into(),
-                offset: *offset,
-                length: *length,
-                data: names.state(data),
-            },
-            Body::SnapshotReply { last, held } => Body::SnapshotReply { last: *last, held: *held },
+            Body::InstallSnapshot(chunk) => Body::InstallSnapshot(chunk.renamed(names)),
+            Body::SnapshotReply { last, held, refused } => {
+                Body::SnapshotReply { last: *last, held: *held, refused: *refused }
+            }
+            Body::Removed { at } => Body::Removed { at: *at },
             Body::TimeoutNow => Body::TimeoutNow,
             Body::NewerTerm => Body::NewerTerm,
         };
@@ -285,6 +370,8 @@ impl Effects {
             committed,
             reads,
             refused,
+            chunks_to_send,
+            chunks_to_store,
             restart,
             ignored,
             answer,
@@ -298,10 +385,20 @@ impl Effects {
             committed: committed.iter().map(|entry| entry.renamed(names)).collect(),
             reads: reads.clone(),
             refused: refused.clone(),
-            restart: restart.clone(),
+            chunks_to_send: chunks_to_send.iter().map(|chunk| chunk.renamed(names)).collect(),
+            chunks_to_store: chunks_to_store.iter().map(|chunk| chunk.renamed(names)).collect(),
+            restart: restart.iter().map(|timer| timer.renamed(names)).collect(),
             ignored: *ignored,
             answer: answer.map(|answer| answer.renamed(names)),
         }
+    }
+}
+
+impl Timer {
+    /// Returns this timer with its follower renamed, if it has one.
+    #[must_use]
+    pub fn renamed(self, names: &impl Names) -> Timer {
+        if let Timer::Retry(peer) = self { Timer::Retry(names.node(peer)) } else { self }
     }
 }
 
@@ -316,7 +413,8 @@ impl Answer {
                 Answer::NotLeader { leader: leader.map(|leader| names.node(leader)) }
             }
             Answer::Transferring { to } => Answer::Transferring { to: names.node(*to) },
-            Answer::NotAnotherVoter(id) => Answer::NotAnotherVoter(names.node(*id)),
+            Answer::StaysLeader => Answer::StaysLeader,
+            Answer::NotAVoter(id) => Answer::NotAVoter(names.node(*id)),
             Answer::Refused(refusal) => Answer::Refused(refusal.renamed(names)),
             Answer::Compacted(last) => Answer::Compacted(*last),
             Answer::NotCompacted { base, commit } => Answer::NotCompacted { base: *base, commit: *commit },

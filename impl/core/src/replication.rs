@@ -18,6 +18,8 @@
 //! 4. With a majority, `advance_commit` hands the entry to the state machine, and the host answers the client.
 //! 5. The followers learn from the next `AppendEntries` that the entry is committed (`follow_commit`).
 //!
+//! How many messages may be on their way, and when they are repeated, is in `flow.rs`.
+//!
 //! **Example.** The leader's log is `[1@1 2@1 3@3]`, and the follower's is `[1@1 2@2]`. The leader sends `3@3` with
 //! prev `2@1`. The follower rejects: its entry 2 is from term 2. The leader sends `2@1 3@3` with prev `1@1`. The
 //! follower accepts, and replaces `2@2`, which was never committed.
@@ -26,7 +28,7 @@ use alloc::vec::Vec;
 
 use crate::durable::Write;
 use crate::effects::{Answer, Effects, Timer};
-use crate::leader::Progress;
+use crate::flow::{Flow, Progress};
 use crate::log::{Entry, Payload, is_continuation};
 use crate::message::{AppendResult, Body};
 use crate::raft::{Raft, Role};
@@ -58,35 +60,6 @@ impl Raft {
         id
     }
 
-    /// Sends each follower the entries that it has not acknowledged yet.
-    ///
-    /// A follower that needs the snapshot gets its next chunk from the retry timer, not with every new command.
-    pub(crate) fn replicate(&mut self, effects: &mut Effects) {
-        self.send_missing(self.config.max_entries(), false, effects);
-    }
-
-    /// Sends unacknowledged entries and snapshot chunks again (§5.3: a leader retries indefinitely).
-    ///
-    /// Only this timeout restarts the retry timer. If every command did, a steady stream of them would postpone it
-    /// forever.
-    pub(crate) fn retry_timeout(&mut self, effects: &mut Effects) {
-        if self.is_leader() {
-            effects.restart.push(Timer::Retry);
-        }
-        let limit = rule!(self, RetrySendsEntries, self.config.max_entries());
-        self.send_missing(limit, rule!(self, RetrySendsSnapshot, true), effects);
-    }
-
-    fn send_missing(&self, limit: usize, with_snapshot: bool, effects: &mut Effects) {
-        let Role::Leader { peers, .. } = &self.role else { return };
-        let last = self.log.last().index;
-        for (peer, progress) in peers {
-            if progress.next_index <= last && (with_snapshot || !self.is_compacted(progress.next_index)) {
-                self.send_entries(*peer, progress.next_index, limit, effects);
-            }
-        }
-    }
-
     /// Sends heartbeats, so that followers start no election (§5.2). With leases, they also renew the lease
     /// (`lease.rs`).
     pub(crate) fn heartbeat_timeout(&mut self, effects: &mut Effects) {
@@ -98,34 +71,41 @@ impl Raft {
         } else {
             self.send_heartbeats(effects);
         }
+        rule!(self, TimeoutNowRepeated, self.send_timeout_now(effects));
     }
 
     /// Sends `AppendEntries` without entries to all followers. It also tells them commitIndex.
-    pub(crate) fn send_heartbeats(&self, effects: &mut Effects) {
-        let Role::Leader { peers, .. } = &self.role else { return };
-        for (peer, progress) in peers {
-            self.send_entries(*peer, progress.next_index, 0, effects);
+    pub(crate) fn send_heartbeats(&mut self, effects: &mut Effects) {
+        for peer in self.followers() {
+            self.send_entries(peer, false, effects);
         }
     }
 
-    /// Sends `AppendEntries` with at most `limit` entries from nextIndex on. With limit 0, this is a heartbeat.
+    /// Sends `AppendEntries` with the entries from nextIndex on that fit into a message, or a heartbeat without entries.
+    /// Returns the index of the last entry sent.
     ///
-    /// The message may leave before these entries are on the leader's own disk (dissertation 10.2.1). If the follower
-    /// needs compacted entries, it gets the next chunk of the snapshot instead.
-    fn send_entries(&self, to: NodeId, next: Index, limit: usize, effects: &mut Effects) {
-        let (prev, entries, commit) = if !self.is_compacted(next) {
-            let Some(term) = self.log.term_at(next.prev()) else { return };
-            (LogId::new(term, next.prev()), self.log.after(next.prev(), limit).to_vec(), self.commit)
-        } else if limit > 0 {
-            return self.send_chunk(to, effects);
-        } else {
-            // The term of the entry before nextIndex is compacted. So this heartbeat has prev 0@0, which every log
+    /// The message may leave before these entries are on the leader's own disk (dissertation 10.2.1).
+    pub(crate) fn send_entries(
+        &mut self,
+        to: NodeId,
+        has_entries: bool,
+        effects: &mut Effects,
+    ) -> Option<Index> {
+        let progress = self.progress(to)?;
+        let next = progress.next_index;
+        let (prev, entries) = if self.is_compacted(next) {
+            // The term of the entry before nextIndex is unknown. So this heartbeat has prev 0@0, which every log
             // matches, and commits nothing.
-            (LogId::ZERO, Vec::new(), Index(0))
+            (LogId::ZERO, Vec::new())
+        } else {
+            let prev = LogId::new(self.log_with(next).term_at(next.prev())?, next.prev());
+            (prev, if has_entries { self.entries_for_message(next).to_vec() } else { Vec::new() })
         };
+        let last = entries.last().map(|last| last.id.index);
         let round = rule!(self, LostRoundRepeated, self.round());
-        let body = Body::AppendEntries { prev, entries, commit, round };
-        self.send_at_once(to, body, effects);
+        self.send_at_once(to, Body::AppendEntries { prev, entries, commit: self.commit, round }, effects);
+        self.set_progress(to, Progress { lacks_commit: false, ..progress });
+        last
     }
 
     /// Handles a reply to `AppendEntries`. Replies may be late, duplicated and reordered.
@@ -150,27 +130,21 @@ impl Raft {
 
     /// Updates nextIndex and matchIndex of a follower whose log now matches up to `matched` (Figure 2, "Leaders").
     fn accepted(&mut self, from: NodeId, matched: Index, effects: &mut Effects) {
-        let last = self.log.last().index;
-        if matched > last {
+        if matched > self.log.last().index {
             return;
         }
         let Some(mut progress) = self.progress(from) else { return };
         if !guard!(self, MatchNeverFalls, matched > progress.match_index) {
             return;
         }
-        progress.match_index = matched;
+        let matched_before = core::mem::replace(&mut progress.match_index, matched);
         progress.next_index = progress.next_index.max(matched.next());
-        progress.snapshot_bytes = 0;
         self.set_progress(from, progress);
+        // If the leader commits its own removal here, it steps down, and the rest does nothing.
         self.advance_commit(effects);
-        if !self.is_leader() {
-            // The leader has just committed its own removal, and stepped down.
-            return;
-        }
         rule!(self, TransferAfterCatchUp, self.send_timeout_now(effects));
-        if progress.next_index <= last {
-            self.send_entries(from, progress.next_index, self.config.max_entries(), effects);
-        }
+        self.continue_after_accept(from, matched_before, effects);
+        self.drop_kept_if_unused();
     }
 
     /// Decreases nextIndex of a follower that does not have entry `prev`, and tries again (Figure 2, "Leaders").
@@ -182,7 +156,13 @@ impl Raft {
         if prev >= progress.next_index || !guard!(self, NextAboveMatch, prev > progress.match_index) {
             return;
         }
-        let may_match = self.log.latest_at_or_below(hint).index.min(prev.prev());
+        // During a transfer, nextIndex is compacted wherever it goes.
+        if matches!(progress.flow, Flow::Snapshot { .. }) {
+            return;
+        }
+        let logs = self.kept().into_iter().chain([&self.log]);
+        let may_match = logs.map(|log| log.latest_at_or_below(hint).index).max().unwrap_or_default();
+        let may_match = may_match.min(prev.prev());
         rule!(self, RejectionGoesBack, progress.next_index = may_match.next());
         // `hint` may be older than the follower's latest acknowledgement.
         rule!(
@@ -190,14 +170,7 @@ impl Raft {
             NextAboveMatch,
             progress.next_index = progress.next_index.max(progress.match_index.next())
         );
-        self.set_progress(from, progress);
-        self.send_entries(from, progress.next_index, self.config.max_entries(), effects);
-    }
-
-    pub(crate) fn set_progress(&mut self, peer: NodeId, progress: Progress) {
-        if let Role::Leader { peers, .. } = &mut self.role {
-            peers.insert(peer, progress);
-        }
+        self.probe(from, progress, effects);
     }
 
     /// Advances commitIndex to the highest entry that a majority has stored, if it is from the current term (Figure 2).
@@ -211,8 +184,14 @@ impl Raft {
         let is_current_term = self.log.term_at(quorum_index) == Some(self.term);
 
         if quorum_index > self.commit && guard!(self, CommitOwnTerm, is_current_term) {
+            let commit_before = self.commit;
             self.commit_to(quorum_index, effects);
-            self.step_down_if_removed(effects);
+            if let Role::Leader { peers, .. } = &mut self.role {
+                for progress in peers.values_mut() {
+                    progress.lacks_commit = true;
+                }
+            }
+            self.finish_change(commit_before, effects);
         }
     }
 
@@ -327,7 +306,7 @@ impl Raft {
         self.log.replace_after(after, entries);
         effects.writes.push(Write::Log { after, entries: entries.to_vec() });
         // A new configuration applies as soon as it is in the log.
-        self.update_peers();
+        self.update_peers(effects);
     }
 
     /// Sets commitIndex, and hands the newly committed entries to the state machine.
@@ -335,6 +314,6 @@ impl Raft {
         effects.committed.extend_from_slice(self.log.between(self.commit, index));
         self.commit = index;
         // Nothing to do for a committed configuration: it took effect when it was appended.
-        rule!(self, ConfigAtAppend);
+        rule!(self, ConfigAtAppend(effects));
     }
 }

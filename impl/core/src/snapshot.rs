@@ -13,21 +13,26 @@
 //! longer has. n1 sends its snapshot in chunks, and n3 answers each with the number of bytes that it has. After the last
 //! chunk, n3 replaces its log and its state machine, and continues with entry 101.
 //!
-//! A lost message does not end a transfer. As long as the snapshot covers a follower's nextIndex, the retry timer sends
-//! the next missing chunk. A restarted follower replies that it has 0 bytes, and gets the first chunk again.
+//! The core never holds the bytes of a snapshot, which may be larger than memory. The host reads and stores them
+//! (`chunk.rs`), and may take its time for that.
 //!
-//! **Caveats.** An incomplete snapshot is only in memory. It must come from one leader, because two servers may write
-//! the same state as different bytes. A leader that compacts its log again during a transfer starts over with the new
-//! snapshot, so its host should wait while a follower's nextIndex is compacted, up to a limit. A transfer also starts
-//! over if the follower compacts its own log, or receives a delayed first chunk of an older snapshot. Clients' sessions
+//! Chunks are pipelined like entries (`flow.rs`). After a lost chunk or a restart, the follower refuses the next one,
+//! and the leader continues from what the follower has.
+//!
+//! **Kept entries.** A follower that lags by a few entries should not need a whole snapshot for them. So a leader keeps
+//! in memory what its followers still need of the entries that its latest snapshot has replaced.
+//!
+//! **Caveats.** All chunks must come from one leader, because two servers may write the same state as different bytes.
+//! A transfer starts over if the leader compacts its log again, so the driver waits with that. Clients' sessions
 //! (dissertation 6.3) must be part of the state machine's own bytes.
 
 use alloc::sync::Arc;
-use alloc::vec::Vec;
 
+use crate::chunk::{Chunk, ChunkToSend, Stored};
 use crate::durable::{Snapshot, Write};
 use crate::effects::{Answer, Effects, Ignored};
-use crate::membership::Membership;
+use crate::flow::Flow;
+use crate::log::Log;
 use crate::message::{AppendResult, Body};
 use crate::raft::{Incoming, Raft, Role};
 use crate::types::{Index, LogId, NodeId, Round, Span, Term};
@@ -35,21 +40,26 @@ use crate::{guard, rule};
 
 /// Compaction of a server's own log.
 impl Raft {
-    /// Replaces the log up to `through` by `state`, the state machine after that entry.
-    pub(crate) fn compact(&mut self, through: Index, state: Arc<[u8]>, effects: &mut Effects) {
+    /// Replaces the log up to `through` by the host's snapshot of the state machine after that entry.
+    pub(crate) fn compact(
+        &mut self,
+        through: Index,
+        length: u64,
+        reference: Arc<[u8]>,
+        effects: &mut Effects,
+    ) {
         if !self.can_compact(through) {
             effects.answer = Some(Answer::NotCompacted { base: self.log.base().index, commit: self.commit });
             return;
         }
         let membership = Arc::new(self.membership_at(through).clone());
         let last = self.log.id_at(through);
-        self.replace_log_start(Snapshot { last, membership, state }, effects);
-        // Restart all snapshot transfers at byte 0: no follower has any part of the new snapshot.
-        if let Role::Leader { peers, .. } = &mut self.role {
-            for progress in peers.values_mut() {
-                progress.snapshot_bytes = 0;
-            }
+        let needed = rule!(self, NeededEntriesKept, self.needed_entries(through));
+        if let Role::Leader { kept, .. } = &mut self.role {
+            *kept = needed.map(Arc::new);
         }
+        self.replace_log_start(Snapshot { last, membership, length, reference }.into(), effects);
+        self.continue_after_compaction(effects);
         effects.answer = Some(Answer::Compacted(last));
     }
 
@@ -62,13 +72,10 @@ impl Raft {
     }
 
     /// Replaces entries by a snapshot that covers them, in memory and on disk.
-    fn replace_log_start(&mut self, snapshot: Snapshot, effects: &mut Effects) -> Arc<Snapshot> {
-        let snapshot = Arc::new(snapshot);
+    fn replace_log_start(&mut self, snapshot: Arc<Snapshot>, effects: &mut Effects) {
         self.log.compact(snapshot.last);
         effects.writes.push(Write::Snapshot(Arc::clone(&snapshot)));
-        self.snapshot = Some(Arc::clone(&snapshot));
-        self.incoming = None;
-        snapshot
+        self.snapshot = Some(snapshot);
     }
 
     /// Returns the snapshot that covers all compacted entries, if there is one.
@@ -76,142 +83,215 @@ impl Raft {
         self.snapshot.as_ref()
     }
 
-    /// Returns the part of the leader's snapshot that this follower has received, or `None` if none is being
-    /// transferred.
-    pub fn incoming(&self) -> Option<&Incoming> {
-        self.incoming.as_deref()
+    /// Returns how much of the leader's snapshot this follower has, or `None` if none is being transferred.
+    pub fn incoming(&self) -> Option<Incoming> {
+        self.incoming
     }
 }
 
 /// Methods of a leader.
 impl Raft {
+    /// Returns the entries up to `through` that followers have not acknowledged. Followers do not count if they need
+    /// more than the limit, or entries from before the previous snapshot.
+    fn needed_entries(&self, through: Index) -> Option<Log> {
+        let is_within_limit = |matched: &Index| {
+            (self.log.base().index..through).contains(matched)
+                && self.size_between(*matched, through) <= self.config.limits().kept_bytes
+        };
+        let after =
+            self.all_progress().map(|(_, progress)| progress.match_index).filter(is_within_limit).min()?;
+        Some(Log::of(self.log.id_at(after), self.log.between(after, through)))
+    }
+
+    /// Returns the entries that this leader keeps behind its snapshot for its followers, if there are any.
+    pub fn kept(&self) -> Option<&Log> {
+        if let Role::Leader { kept, .. } = &self.role { kept.as_deref() } else { None }
+    }
+
+    /// Drops the entries behind the snapshot once no follower can use them.
+    pub(crate) fn drop_kept_if_unused(&mut self) {
+        let Some(kept) = self.kept() else { return };
+        // Entries that are on their way count too: their sizes open the window when they are acknowledged.
+        let is_used = self.all_progress().any(|(_, progress)| {
+            progress.match_index < kept.last().index && progress.next_index > kept.base().index
+        });
+        if let (false, Role::Leader { kept, .. }) = (is_used, &mut self.role) {
+            *kept = None;
+        }
+    }
+
+    /// Starts a transfer at byte 0 for each follower that now needs the snapshot. Its first chunk waits for the retry
+    /// timer, because a reply on its way may make it unnecessary.
+    fn continue_after_compaction(&mut self, effects: &mut Effects) {
+        for peer in self.followers() {
+            let Some(mut progress) = self.progress(peer) else { continue };
+            if let Flow::Replicate { in_flight } = &mut progress.flow {
+                *in_flight = self.size_between(progress.match_index, progress.next_index.prev());
+            }
+            self.set_progress(peer, self.with_snapshot_if_needed(progress));
+            self.fill_window(peer, effects);
+        }
+    }
+
     /// Returns whether the entry at nextIndex is compacted, so that the follower needs the snapshot.
     ///
     /// If only the entry before it is compacted, `AppendEntries` still works: the log knows the term of its base.
     pub(crate) fn is_compacted(&self, next: Index) -> bool {
-        next <= rule!(self, SnapshotUpToItsEnd, self.log.base().index)
+        next <= rule!(self, SnapshotUpToItsEnd, self.log_with(next).base().index)
     }
 
-    /// Sends the follower `to` the next chunk of the snapshot that it lacks.
-    pub(crate) fn send_chunk(&self, to: NodeId, effects: &mut Effects) {
-        let (Some(snapshot), Some(progress)) = (&self.snapshot, self.progress(to)) else { return };
-        let start = usize::try_from(progress.snapshot_bytes).unwrap_or(usize::MAX).min(snapshot.state.len());
-        let end = start.saturating_add(self.config.max_chunk()).min(snapshot.state.len());
-        let body = Body::InstallSnapshot {
-            last: snapshot.last,
-            membership: Arc::clone(&snapshot.membership),
-            offset: start as u64,
-            length: snapshot.state.len() as u64,
-            data: snapshot.state[start..end].into(),
-        };
-        self.send_at_once(to, body, effects);
+    /// Asks the host to send the chunk at `offset`, or one without data. Returns the offset after it.
+    pub(crate) fn send_chunk(&self, to: NodeId, offset: u64, has_data: bool, effects: &mut Effects) -> u64 {
+        let Some(snapshot) = self.snapshot.clone() else { return offset };
+        let length_max = if has_data { self.config.limits().chunk_bytes } else { 0 };
+        let length = snapshot.length.saturating_sub(offset).min(length_max);
+        effects.chunks_to_send.push(ChunkToSend { to, snapshot, offset, length, term: self.term });
+        offset + length
     }
 
-    /// Sends the next snapshot chunk after a follower has reported how many bytes it has: fewer if it has restarted.
+    /// Handles a follower's report of how many bytes it has. If it has refused the chunk at some offset, the leader goes
+    /// back. Otherwise it sends further chunks, as far as the window allows.
     pub(crate) fn handle_snapshot_reply(
         &mut self,
         from: NodeId,
         term: Term,
-        (last, held): (LogId, u64),
+        (last, held, refused): (LogId, u64, Option<u64>),
         effects: &mut Effects,
     ) {
-        if term != self.term {
+        let Some(mut progress) = self.progress(from).filter(|_| term == self.term) else { return };
+        self.heard_from_follower(from);
+        let length = self.snapshot().filter(|own| own.last == last).map_or(0, |own| own.length);
+        let Flow::Snapshot { held: known, sent } = progress.flow else { return };
+        // During a probe, refusals of the chunks that were on their way are outdated.
+        let is_new = refused.map_or(held > known, |offset| held < offset && (known..=sent).contains(&offset));
+        if !rule!(self, RefusedChunkGoesBack(refused), is_new) || held >= length {
             return;
         }
-        let Some(mut progress) = self.progress(from) else { return };
-        self.heard_from_follower(from);
-        if last == self.log.base()
-            && self.is_compacted(progress.next_index)
-            && held != progress.snapshot_bytes
-        {
-            progress.snapshot_bytes = held;
-            self.set_progress(from, progress);
-            self.send_chunk(from, effects);
+        let (limits, mut next) = (*self.config.limits(), held);
+        if refused.is_some() {
+            progress.window = progress.window.halved(sent - known, &limits);
+            self.send_chunk(from, held, true, effects);
+        } else {
+            (progress.window, next) = (progress.window.grown(held - known, &limits), sent.max(held));
+            while next < length && progress.window.is_open(next - held) {
+                next = self.send_chunk(from, next, true, effects);
+            }
         }
+        progress.flow = Flow::Snapshot { held, sent: next };
+        self.set_progress(from, progress);
+        self.restart_retry(from, effects);
     }
 }
 
 /// Methods of a follower.
 impl Raft {
     /// Handles `InstallSnapshot` in the current term (Figure 13, whose steps are cited below).
-    pub(crate) fn handle_install_snapshot(
-        &mut self,
-        leader: NodeId,
-        (last, membership): (LogId, Arc<Membership>),
-        (offset, length, data): (u64, u64, &[u8]),
-        effects: &mut Effects,
-    ) {
-        let end = offset.checked_add(data.len() as u64);
-        let fits = end.is_some_and(|end| end <= length) && (length == 0 || !data.is_empty());
-        if self.is_leader() || !fits || !self.is_plausible_snapshot(last, &membership) {
-            effects.ignored = Some(Ignored::Corrupt(last));
+    pub(crate) fn handle_install_snapshot(&mut self, leader: NodeId, chunk: Chunk, effects: &mut Effects) {
+        if self.is_leader() || !self.is_plausible_chunk(&chunk) {
+            effects.ignored = Some(Ignored::Corrupt(chunk.last));
             return;
         }
         self.heard_from_leader(leader, effects);
+        let last = chunk.last;
+        if self.needs_snapshot(last, effects) {
+            self.add_chunk(leader, chunk, effects);
+        } else {
+            self.accept_snapshot(leader, last, effects);
+        }
+    }
+
+    /// Returns whether a correct leader of the current term can have sent such a chunk.
+    ///
+    /// It must be within its snapshot. That must cover something, must not come from a later term, must contain a
+    /// voter, must not contradict committed entries, and must leave room for further indexes.
+    fn is_plausible_chunk(&self, chunk: &Chunk) -> bool {
+        let last = chunk.last;
+        let agrees = last.index > self.commit || self.matches(last);
+        let has_room = last.index.0 <= u64::MAX / 2 && chunk.length <= u64::MAX / 2;
+        let is_snapshot =
+            last > LogId::ZERO && last.term <= self.term && !chunk.membership.voters().is_empty();
+        chunk.end() <= chunk.length && is_snapshot && agrees && has_room
+    }
+
+    /// Returns whether this server lacks entries that the snapshot up to `last` covers. If it has them all, it keeps its
+    /// log (Figure 13, step 6).
+    fn needs_snapshot(&self, last: LogId, effects: &mut Effects) -> bool {
         let is_committed = last.index <= self.commit;
         if rule!(self, StaleSnapshotIgnored, is_committed) {
             effects.ignored = Some(Ignored::Stale { last, commit: self.commit });
-        } else if rule!(self, MatchingSuffixKept, !is_committed && self.log.contains(last)) {
-            // The log has every entry that the snapshot covers: keep the log (Figure 13, step 6), and commit these
-            // entries. The test `!is_committed` above matters only if the model checker has disabled
-            // `StaleSnapshotIgnored`.
-            self.commit_to(last.index, effects);
-        } else if let Some(state) = self.add_chunk(last, (offset, length, data), effects) {
-            self.install(Snapshot { last, membership, state }, effects);
-        } else {
-            let held = self.received_bytes(last);
-            self.send_after_writes(leader, Body::SnapshotReply { last, held }, effects);
+            return false;
+        }
+        // The test `!is_committed` matters only if the model checker has disabled `StaleSnapshotIgnored`.
+        !rule!(self, MatchingSuffixKept, !is_committed && self.log.contains(last))
+    }
+
+    /// Passes a chunk to the host if it is the next one (Figure 13, steps 2 and 3). Otherwise tells the leader how many
+    /// bytes this server has.
+    fn add_chunk(&mut self, leader: NodeId, chunk: Chunk, effects: &mut Effects) {
+        let (last, offset) = (chunk.last, chunk.offset);
+        let current = self.incoming.filter(|incoming| incoming.last == last);
+        let incoming = current.unwrap_or(Incoming { last, received: 0, stored: 0 });
+        // A delayed chunk of the leader's previous snapshot must not end the transfer of its latest one.
+        let is_outdated = self.incoming.is_some_and(|incoming| incoming.last > last);
+        let is_news = !chunk.data.is_empty() || chunk.length == 0 && current.is_none();
+        if is_news && !is_outdated && guard!(self, ChunksInOrder, offset == incoming.received) {
+            self.incoming =
+                Some(Incoming { received: incoming.received + chunk.data.len() as u64, ..incoming });
+            effects.chunks_to_store.push(chunk);
             return;
+        }
+        if is_news {
+            effects.ignored = Some(Ignored::OutOfPlace { offset, held: incoming.received });
+        }
+        let refused = (offset > incoming.received).then_some(offset);
+        let held = if refused.is_some() { incoming.received } else { incoming.stored };
+        self.send_after_writes(leader, Body::SnapshotReply { last, held, refused }, effects);
+    }
+
+    /// Handles the host's answer to a chunk. Entries may have arrived and been committed while it stored the chunk.
+    ///
+    /// This server may also have started a pre-vote, and know no leader. Then the leader's retry fetches the reply.
+    pub(crate) fn stored(&mut self, stored: Stored, effects: &mut Effects) {
+        let Some(incoming @ Incoming { last, .. }) = self.incoming else { return };
+        match stored {
+            Stored::Part(of, held) if of == last && held <= incoming.received => {
+                self.incoming = Some(Incoming { stored: held, ..incoming });
+                if let Some(leader) = self.leader() {
+                    self.send_after_writes(
+                        leader,
+                        Body::SnapshotReply { last, held, refused: None },
+                        effects,
+                    );
+                }
+            }
+            Stored::Whole(snapshot) if snapshot.last == last && snapshot.length <= incoming.received => {
+                self.incoming = None;
+                if rule!(self, SnapshotCheckedWhenStored, self.needs_snapshot(last, effects)) {
+                    self.install(snapshot, effects);
+                }
+                if let Some(leader) = self.leader() {
+                    self.accept_snapshot(leader, last, effects);
+                }
+            }
+            Stored::Failed(of) if of == last => self.incoming = None,
+            Stored::Part(..) | Stored::Whole(_) | Stored::Failed(_) => {}
+        }
+    }
+
+    /// Commits everything up to `last`, and tells the leader that this server has it, as if it had received the entries.
+    fn accept_snapshot(&mut self, leader: NodeId, last: LogId, effects: &mut Effects) {
+        if last.index > self.commit {
+            self.commit_to(last.index, effects);
         }
         let answer = AppendResult::Accepted { matched: last.index };
         let reply = Body::AppendReply { answer, round: Round::default(), promise: Span(0) };
         self.send_after_writes(leader, reply, effects);
     }
 
-    /// Returns whether a correct leader of the current term can have such a snapshot.
-    ///
-    /// It must cover something, must not come from a later term, must contain a voter, must not contradict committed
-    /// entries, and must leave room for further indexes.
-    fn is_plausible_snapshot(&self, last: LogId, membership: &Membership) -> bool {
-        let agrees = last.index > self.commit || self.matches(last);
-        let has_room = last.index.0 <= u64::MAX / 2;
-        last > LogId::ZERO && last.term <= self.term && !membership.voters().is_empty() && agrees && has_room
-    }
-
-    /// Returns how many bytes of the snapshot up to `last` this follower has.
-    fn received_bytes(&self, last: LogId) -> u64 {
-        let incoming = self.incoming().filter(|incoming| incoming.last == last);
-        incoming.map_or(0, |incoming| incoming.data.len() as u64)
-    }
-
-    /// Adds a chunk if it is the next one. After the last chunk, returns the whole state; before that, `None`.
-    fn add_chunk(
-        &mut self,
-        last: LogId,
-        (offset, length, data): (u64, u64, &[u8]),
-        effects: &mut Effects,
-    ) -> Option<Arc<[u8]>> {
-        let held = self.received_bytes(last);
-        if !guard!(self, ChunksInOrder, offset == held) {
-            effects.ignored = Some(Ignored::OutOfPlace { offset, held });
-            return None;
-        }
-        let mut all = match self.incoming.take() {
-            Some(incoming) if incoming.last == last => Arc::unwrap_or_clone(incoming).data,
-            _ => Vec::new(),
-        };
-        all.extend_from_slice(data);
-        if all.len() as u64 >= length {
-            return Some(all.into());
-        }
-        self.incoming = Some(Arc::new(Incoming { last, data: all }));
-        None
-    }
-
     /// Replaces the whole log and the state machine by the leader's snapshot (Figure 13, steps 5, 7 and 8). The current
     /// term stays.
-    fn install(&mut self, snapshot: Snapshot, effects: &mut Effects) {
-        let snapshot = self.replace_log_start(snapshot, effects);
+    fn install(&mut self, snapshot: Arc<Snapshot>, effects: &mut Effects) {
+        self.replace_log_start(Arc::clone(&snapshot), effects);
         rule!(self, TermNotOfSnapshot);
         self.commit = snapshot.last.index;
         effects.restore(snapshot);

@@ -9,6 +9,9 @@
 //!
 //! **Example.** n1 leads with 7 entries, and n2 has 5. n1 refuses new commands and sends entries 6 and 7. When n2 has
 //! acknowledged them, n1 sends `TimeoutNow`. n2 starts an election and wins it after one round trip.
+//!
+//! **Caveat.** A `TimeoutNow` that has left cannot be taken back. If a transfer is cancelled or replaced after that, the
+//! first successor may still become leader.
 
 use crate::effects::{Answer, Effects, Timer};
 use crate::message::Body;
@@ -16,28 +19,29 @@ use crate::raft::{Raft, Role};
 use crate::types::NodeId;
 
 impl Raft {
-    /// Starts a transfer of leadership to `to`. One transfer runs at a time, and a second request does not extend its
-    /// timeout.
+    /// Starts a transfer of leadership to `to`, in place of any other one. A transfer to this server itself only ends the
+    /// other one. Asking for the same transfer again does not extend its timeout.
     pub(crate) fn start_transfer(&mut self, to: NodeId, effects: &mut Effects) {
-        let (leader, is_voter) = (self.leader(), self.membership().voters().contains(to));
-        let Role::Leader { transfer, peers, .. } = &mut self.role else {
+        let (id, leader, is_voter) = (self.id(), self.leader(), self.membership().voters().contains(to));
+        let Role::Leader { transfer, .. } = &mut self.role else {
             effects.answer = Some(Answer::NotLeader { leader });
             return;
         };
-        if let Some(to) = *transfer {
+        if to == id {
+            *transfer = None;
+            effects.answer = Some(Answer::StaysLeader);
+        } else if is_voter {
+            if transfer.replace(to) != Some(to) {
+                effects.restart.push(Timer::Transfer);
+            }
             effects.answer = Some(Answer::Transferring { to });
-        } else if !is_voter || !peers.contains_key(&to) {
-            effects.answer = Some(Answer::NotAnotherVoter(to));
-        } else {
-            *transfer = Some(to);
-            effects.answer = Some(Answer::Transferring { to });
-            effects.restart.push(Timer::Transfer);
-            self.replicate(effects);
             self.send_timeout_now(effects);
+        } else {
+            effects.answer = Some(Answer::NotAVoter(to));
         }
     }
 
-    /// Sends `TimeoutNow` if the successor has the whole log.
+    /// Sends `TimeoutNow` if the successor has the whole log. Each heartbeat repeats it, in case it is lost.
     ///
     /// The message may leave before the leader's own writes are on disk: a slow disk can be the reason for the
     /// transfer.

@@ -17,11 +17,13 @@ use alloc::collections::BTreeSet;
 use alloc::sync::Arc;
 
 use crate::config::Config;
-use crate::effects::Effects;
+use crate::driver::Driver;
+use crate::durable::Persisted;
+use crate::effects::{Effects, Input};
 use crate::log::Entry;
 use crate::raft::{Raft, Role};
 use crate::rule::Rule;
-use crate::types::{Index, NodeId};
+use crate::types::{Index, NodeId, Time};
 
 macro_rules! guard {
     ($raft:ident, $rule:ident, $condition:expr) => {
@@ -76,10 +78,11 @@ macro_rules! disabled {
     (CountFinishedWrites, $raft:ident, $value:expr) => { $value.map(|_| $raft.log.last()) };
     (CommitPassesOlderTerms, $raft:ident, $value:expr) => { $raft.unless_older_term_is_next($value) };
     (CommitWithinMatch, $raft:ident, $value:expr) => { $raft.log.last().index };
+    (CommitIsAnnounced($peer:expr), $raft:ident, $value:expr) => { $raft.forget_announcement($peer) };
 
     // Membership.
     (ConfigAtAppend, $raft:ident, $value:expr) => { $raft.commit };
-    (ConfigAtAppend, $raft:ident) => { $raft.update_peers() };
+    (ConfigAtAppend($effects:expr), $raft:ident) => { $raft.update_peers($effects) };
     (OneServerAtATime($change:expr), $raft:ident, $value:expr) => {
         match $change { $crate::Change::To(to) => to.clone(), _ => $value }
     };
@@ -95,6 +98,8 @@ macro_rules! disabled {
 
     // Snapshots.
     (SnapshotUpToItsEnd, $raft:ident, $value:expr) => { $value.prev() };
+    (RefusedChunkGoesBack($refused:expr), $raft:ident, $value:expr) => { $value && $refused.is_none() };
+    (SnapshotCheckedWhenStored, $raft:ident, $value:expr) => { true };
     (StaleSnapshotIgnored($effects:expr), $raft:ident) => { $raft.delete_after_snapshot($effects) };
     (MatchingSuffixKept($effects:expr), $raft:ident) => { $raft.delete_after_snapshot($effects) };
     (TermNotOfSnapshot, $raft:ident) => { $raft.term = $raft.log.base().term };
@@ -127,6 +132,36 @@ impl Raft {
     /// Treats the whole log as committed, like a faulty server that applies everything it finds on its disk.
     pub fn assume_committed(&mut self) {
         self.commit = self.log.last().index;
+    }
+}
+
+/// Access that only a model checker needs.
+impl Driver {
+    /// Returns the core, to put a bug into it.
+    pub fn raft_mut(&mut self) -> &mut Raft {
+        &mut self.raft
+    }
+
+    /// Returns a driver for a core that is running already, and has nothing left to write.
+    pub fn resume(raft: Raft) -> Driver {
+        let options = crate::Options::default();
+        Driver {
+            raft: raft.clone(),
+            ..Driver::start(raft.config, crate::Durable::default(), options, Time(0))
+        }
+    }
+
+    /// Tells the core that writes are on disk, like a faulty host that does not wait for the sync. The effects that
+    /// wait for them stay where they are.
+    pub fn confirm_early(&mut self, now: Time, persisted: Persisted, observer: impl FnOnce(&Raft, &Effects)) {
+        let effects = self.raft.step(now, Input::Persisted(persisted));
+        observer(&self.raft, &effects);
+        self.sort(now, effects);
+    }
+
+    /// Drops everything that waits for the disk, like a faulty host after a failed write.
+    pub fn forget_unsynced(&mut self) {
+        (self.writing, self.waiting) = (None, None);
     }
 }
 
@@ -168,10 +203,20 @@ impl Raft {
         if next == Some(self.term) { index } else { Index(0) }
     }
 
-    /// Replaces the settings, for a checker that continues from the state of a running cluster.
+    /// Replaces the settings, for a checker that continues from the state of a running cluster. Windows start anew, and
+    /// entries on their way count with the sizes that they have now.
     #[must_use]
     pub fn with_config(self, config: Arc<Config>) -> Raft {
-        Raft { config, ..self }
+        let mut raft = Raft { config, ..self };
+        for peer in raft.followers() {
+            let Some(mut progress) = raft.progress(peer) else { continue };
+            progress.window = crate::flow::Window::new(raft.config.limits());
+            if let crate::flow::Flow::Replicate { in_flight } = &mut progress.flow {
+                *in_flight = raft.size_between(progress.match_index, progress.next_index.prev());
+            }
+            raft.set_progress(peer, progress);
+        }
+        raft
     }
 
     /// Returns the number of the current heartbeat round if it starts in this step, and 0 otherwise.
@@ -187,6 +232,13 @@ impl Raft {
             && let Some(open) = &mut reads.open
         {
             open.reads.extend(reads.waiting.pop());
+        }
+    }
+
+    /// Counts a follower as informed of commitIndex, without telling it.
+    pub(crate) fn forget_announcement(&mut self, peer: NodeId) {
+        if let Some(progress) = self.progress(peer) {
+            self.set_progress(peer, crate::Progress { lacks_commit: false, ..progress });
         }
     }
 

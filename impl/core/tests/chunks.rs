@@ -4,7 +4,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use raftlab_core::{
-    Answer, AppendResult, Body, Command, Config, Durable, Entry, Ignored, Index, Input, Log, LogId,
+    Answer, AppendResult, Body, Chunk, Command, Config, Durable, Entry, Ignored, Index, Input, Log, LogId,
     Membership, Message, NodeId, Outbox, Payload, Raft, Round, Snapshot, Span, Term, Time, Voters,
 };
 
@@ -21,7 +21,7 @@ fn position(term: u64, index: u64) -> LogId {
 
 /// Returns a follower in term 2 with these entries. It does not know any of them to be committed.
 fn follower(entries: &[LogId]) -> Raft {
-    let config = Config::new(NodeId(2), voters(), 2).and_then(|config| config.with_max_chunk(2)).unwrap();
+    let config = Config::new(NodeId(2), voters()).unwrap();
     let entries: Vec<_> = entries.iter().map(|id| Entry { id: *id, payload: Payload::Noop }).collect();
     let mut log = Log::default();
     log.replace_after(Index(0), &entries);
@@ -32,13 +32,19 @@ fn follower(entries: &[LogId]) -> Raft {
 /// Returns a chunk of a snapshot that has six bytes and ends at `last`.
 fn chunk(last: LogId, offset: u64, data: &[u8]) -> Body {
     let membership = Membership::of(voters()).into();
-    Body::InstallSnapshot { last, membership, offset, length: STATE.len() as u64, data: data.into() }
+    Body::InstallSnapshot(Chunk { last, membership, offset, length: 6, data: data.into() })
 }
 
-/// Delivers a message from the leader of `term`. Returns why it was ignored, if it was, and the output.
+/// Delivers a message from the leader of `term`. Returns why it was ignored, if it was, and the output. A
+/// chunk is stored at once, and the name of the snapshot is its last chunk.
 fn receive(raft: &mut Raft, term: u64, body: Body) -> (Option<Ignored>, Outbox) {
     let message = Message { term: Term(term), body };
-    let effects = raft.step(Time::default(), Input::Receive { from: LEADER, message });
+    let mut effects = raft.step(Time::default(), Input::Receive { from: LEADER, message });
+    if let Some(chunk) = effects.chunks_to_store.pop() {
+        assert!(!effects.waits_for_disk(), "nothing is written or acknowledged before the chunk is stored");
+        let stored = if chunk.is_last() { chunk.completed(chunk.data.clone()) } else { chunk.stored() };
+        effects = raft.step(Time::default(), stored);
+    }
     let ignored = effects.ignored;
     let Ok(outbox) = effects.persist(|_| Ok::<(), Infallible>(()));
     (ignored, outbox)
@@ -60,13 +66,18 @@ fn chunks_in_order_restore_the_state_machine() {
     for (offset, data, held) in [(0, b"ab", 2), (2, b"cd", 4)] {
         let (ignored, outbox) = receive(&mut raft, 2, chunk(last, offset, data));
         assert_eq!(ignored, None);
-        assert_eq!(replies(&outbox), [&Body::SnapshotReply { last, held }]);
+        assert_eq!(replies(&outbox), [&Body::SnapshotReply { last, held, refused: None }]);
         assert_eq!((raft.commit(), outbox.restored), (Index(0), None));
     }
     let (ignored, outbox) = receive(&mut raft, 2, chunk(last, 4, b"ef"));
     assert_eq!((ignored, replies(&outbox)), (None, vec![&accepts(3)]));
     let restored = outbox.restored.expect("the state machine is replaced");
-    let complete = Snapshot { last, membership: Membership::of(voters()).into(), state: STATE.into() };
+    let complete = Snapshot {
+        last,
+        membership: Membership::of(voters()).into(),
+        length: 6,
+        reference: b"ef"[..].into(),
+    };
     assert_eq!(*restored, complete);
     assert_eq!((raft.commit(), raft.log().last(), raft.log().entries().len()), (Index(3), last, 0));
     assert_eq!(raft.incoming(), None);
@@ -81,8 +92,24 @@ fn a_chunk_at_the_wrong_offset_is_ignored() {
         let before = raft.clone();
         let (ignored, outbox) = receive(&mut raft, 2, chunk(last, offset, b"xy"));
         assert_eq!(ignored, Some(Ignored::OutOfPlace { offset, held: 2 }));
-        assert_eq!(replies(&outbox), [&Body::SnapshotReply { last, held: 2 }]);
+        assert_eq!(
+            replies(&outbox),
+            [&Body::SnapshotReply { last, held: 2, refused: (offset > 2).then_some(offset) }]
+        );
         assert_eq!(raft, before);
+    }
+}
+
+#[test]
+fn a_chunk_without_bytes_asks_how_many_the_follower_has() {
+    let (last, mut raft) = (position(1, 3), follower(&[]));
+    let _ = receive(&mut raft, 2, chunk(last, 0, b"ab"));
+    for (offset, refused) in [(0, None), (2, None), (4, Some(4))] {
+        let (ignored, outbox) = receive(&mut raft, 2, chunk(last, offset, b""));
+        assert_eq!(
+            (ignored, replies(&outbox)),
+            (None, vec![&Body::SnapshotReply { last, held: 2, refused }])
+        );
     }
 }
 
@@ -99,25 +126,24 @@ fn a_new_term_restarts_the_transfer() {
     // The next leader may encode the same state in other bytes, so the follower starts again at offset 0.
     let (ignored, outbox) = receive(&mut raft, 3, chunk(last, 2, b"cd"));
     assert_eq!(ignored, Some(Ignored::OutOfPlace { offset: 2, held: 0 }));
-    assert_eq!(replies(&outbox), [&Body::SnapshotReply { last, held: 0 }]);
+    assert_eq!(replies(&outbox), [&Body::SnapshotReply { last, held: 0, refused: Some(2) }]);
 }
 
 #[test]
 fn an_invalid_chunk_is_ignored() {
     let last = position(1, 3);
-    let no_voters = Body::InstallSnapshot {
+    let no_voters = Body::InstallSnapshot(Chunk {
         last,
         membership: Arc::default(),
         offset: 0,
         length: 6,
         data: b"ab"[..].into(),
-    };
+    });
     let beyond = chunk(last, 5, b"fg");
     let overflows = chunk(last, u64::MAX, b"x");
-    let empty = chunk(last, 0, b"");
     let later_term = chunk(position(3, 3), 0, b"ab");
     let no_entries = chunk(LogId::ZERO, 0, b"ab");
-    for body in [no_voters, beyond, overflows, empty, later_term, no_entries] {
+    for body in [no_voters, beyond, overflows, later_term, no_entries] {
         let mut raft = follower(&[]);
         let before = raft.clone();
         let (ignored, outbox) = receive(&mut raft, 2, body.clone());
@@ -171,7 +197,7 @@ fn a_matching_suffix_is_kept_and_a_conflicting_one_deleted() {
 #[test]
 fn only_committed_entries_above_the_last_snapshot_can_be_compacted() {
     let voters = Voters::new([NodeId(1)]);
-    let (mut raft, _) = Raft::recover(Config::new(LEADER, voters, 2).unwrap(), Durable::default());
+    let (mut raft, _) = Raft::recover(Config::new(LEADER, voters).unwrap(), Durable::default());
     let mut step = |input: Input| {
         let effects = raft.step(Time::default(), input);
         let answer = effects.answer;
@@ -182,7 +208,8 @@ fn only_committed_entries_above_the_last_snapshot_can_be_compacted() {
     while let Some(persisted) = next {
         next = step(Input::Persisted(persisted)).1;
     }
-    let mut compact = |through| step(Input::Compact { through: Index(through), state: STATE.into() }).0;
+    let mut compact =
+        |through| step(Input::Compact { through: Index(through), length: 6, reference: STATE.into() }).0;
     let refused = |base, commit| Some(Answer::NotCompacted { base: Index(base), commit: Index(commit) });
     assert_eq!(compact(0), refused(0, 1));
     assert_eq!(compact(2), refused(0, 1));

@@ -1,6 +1,9 @@
 //! Tests of the core alone. The stories of whole clusters need the model, and are in `model/raft/tests`.
 
 mod chunks;
+mod cluster;
+mod deadlines;
+mod driver;
 mod quorum;
 mod regressions;
 mod sessions;

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use raftlab_core::{
-    AppendResult, Body, Change, Command, Config, Effects, Entry, Features, Index, Input, Log, LogId, Message,
-    NodeId, Payload, Raft, Role, Round, Span, Term, Time, Timer, Voters,
+    AppendResult, Body, Change, Chunk, Command, Config, Effects, Entry, Features, Index, Input, Log, LogId,
+    Message, NodeId, Payload, Raft, Role, Round, Span, Term, Time, Timer, Voters,
 };
 
 fn entry(index: u64) -> Entry {
@@ -53,11 +53,12 @@ fn there_is_no_entry_at_index_0() {
 /// A candidate used to keep the beginning of the old leader's snapshot, and to append chunks from the next leader.
 #[test]
 fn a_candidate_forgets_the_beginning_of_the_old_leaders_snapshot() {
-    let config = Config::new(NodeId(3), Voters::new([1, 2, 3].map(NodeId)), 1).unwrap();
+    let config = Config::new(NodeId(3), Voters::new([1, 2, 3].map(NodeId))).unwrap();
     let membership = Arc::new(config.initial_membership().clone());
     let (mut n3, _) = Raft::recover(config, raftlab_core::Durable::default());
     let last = LogId::new(Term(0), Index(5));
-    let body = Body::InstallSnapshot { last, membership, offset: 0, length: 4, data: vec![7, 7].into() };
+    let body =
+        Body::InstallSnapshot(Chunk { last, membership, offset: 0, length: 4, data: vec![7, 7].into() });
     let chunk = reply(&n3, 1, body);
     step(&mut n3, chunk);
     assert!(n3.incoming().is_some(), "{n3}");
@@ -69,7 +70,7 @@ fn a_candidate_forgets_the_beginning_of_the_old_leaders_snapshot() {
 /// had its vote.
 #[test]
 fn a_pre_candidate_that_votes_starts_no_election() {
-    let config = Config::new(NodeId(1), Voters::new([1, 2, 3].map(NodeId)), 1).unwrap();
+    let config = Config::new(NodeId(1), Voters::new([1, 2, 3].map(NodeId))).unwrap();
     let config = config.with(Features { pre_vote: true, ..Features::default() });
     let (mut n1, _) = Raft::recover(config, raftlab_core::Durable::default());
     let in_term_1 =
@@ -86,7 +87,7 @@ fn a_pre_candidate_that_votes_starts_no_election() {
 /// The leader used to send the rest of its log to the follower whose acknowledgement committed the removal.
 #[test]
 fn a_leader_that_commits_its_own_removal_sends_nothing_more() {
-    let config = Config::new(NodeId(1), Voters::new([1, 2, 3].map(NodeId)), 1).unwrap();
+    let config = Config::new(NodeId(1), Voters::new([1, 2, 3].map(NodeId))).unwrap();
     let (mut n1, _) = Raft::recover(config, raftlab_core::Durable::default());
     step(&mut n1, Input::Timeout(Timer::Election));
     let vote = reply(&n1, 2, Body::VoteReply { granted: true });

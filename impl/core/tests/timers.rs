@@ -10,10 +10,11 @@ use raftlab_core::{
 };
 
 const NOTHING: &[Timer] = &[];
+const RETRY: Timer = Timer::Retry(NodeId(2));
 
 /// Returns `n1` of three servers, at its first start.
 fn n1() -> Raft {
-    let config = Config::new(NodeId(1), Voters::new([1, 2, 3].map(NodeId)), 16).unwrap();
+    let config = Config::new(NodeId(1), Voters::new([1, 2, 3].map(NodeId))).unwrap();
     let (raft, effects) = Raft::recover(config, Durable::default());
     assert_eq!(effects.restart, [Timer::Election], "a new server waits for a leader");
     raft
@@ -97,10 +98,11 @@ fn a_leader_runs_the_heartbeat_and_retry_timers() {
     assert_eq!(others, [NOTHING, NOTHING], "it cannot lead before its own vote is durable");
     assert!(!raft.is_leader());
     let elected = persist_vote(&mut raft, candidacy);
-    assert!([Timer::Heartbeat, Timer::Retry].iter().all(|timer| elected.contains(timer)), "{elected:?}");
-    assert_eq!(raft.timers(), [Timer::Heartbeat, Timer::Retry]);
+    let timers = [Timer::Heartbeat, RETRY, Timer::Retry(NodeId(3))];
+    assert!(timers.iter().all(|timer| elected.contains(timer)), "{elected:?}");
+    assert_eq!(raft.timers().collect::<Vec<_>>(), timers);
     assert_eq!(restarted(&mut raft, Input::Timeout(Timer::Heartbeat)), [Timer::Heartbeat]);
-    assert_eq!(restarted(&mut raft, Input::Timeout(Timer::Retry)), [Timer::Retry]);
+    assert_eq!(restarted(&mut raft, Input::Timeout(RETRY)), [RETRY]);
     assert_eq!(restarted(&mut raft, Input::Timeout(Timer::Election)), NOTHING);
     let answer = AppendResult::Accepted { matched: Index(0) };
     let reply = Body::AppendReply { answer, round: Round::default(), promise: Span(0) };
@@ -111,6 +113,6 @@ fn a_leader_runs_the_heartbeat_and_retry_timers() {
 fn a_follower_has_no_heartbeat_and_no_retry_timer() {
     let mut raft = n1();
     assert_eq!(restarted(&mut raft, Input::Timeout(Timer::Heartbeat)), NOTHING);
-    assert_eq!(restarted(&mut raft, Input::Timeout(Timer::Retry)), NOTHING);
-    assert_eq!(raft.timers(), [Timer::Election]);
+    assert_eq!(restarted(&mut raft, Input::Timeout(RETRY)), NOTHING);
+    assert_eq!(raft.timers().collect::<Vec<_>>(), [Timer::Election]);
 }

@@ -38,11 +38,10 @@
 
 use std::collections::BTreeMap;
 
-use raftlab_core::{NodeId, Time};
+use raftlab_core::{NodeId, Time, Timing};
 use serde::{Deserialize, Serialize};
 
 use crate::disk::Disk;
-use crate::timers::Timing;
 use crate::wal::{Wal, WriteError};
 
 /// Id of one synced write to a server's log. The default stands for no write.
@@ -66,7 +65,7 @@ pub struct KnownWrites {
 }
 
 /// Statements about synced writes, which every datagram carries.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Claims {
     /// Last write of the sender.
     pub last: WriteId,

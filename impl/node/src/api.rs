@@ -263,6 +263,9 @@ pub struct StatusDocument {
     pub members: Members,
     /// Number of clients that wait for a reply.
     pub waiting: u64,
+    /// Number of messages sent to other servers since the start.
+    #[serde(default)]
+    pub sent: u64,
     /// Number of keys in the store.
     pub keys: u64,
     /// Method of linearizable reads: `log`, `index` or `lease`.

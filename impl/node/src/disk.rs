@@ -12,7 +12,7 @@ mod profile;
 
 use std::io;
 
-pub use directory::{Directory, LOCK, PROFILE, create_durably, replace_file};
+pub use directory::{Directory, LOCK, PROFILE, create_durably, replace_file, sync_parent};
 pub use memory::{Fault, MemoryDisk};
 pub use profile::SharedDiskFault;
 
@@ -31,12 +31,28 @@ pub trait Disk {
     /// Returns the operating system's error.
     fn names(&self) -> io::Result<Vec<String>>;
 
+    /// Reads a file from `offset` on, up to `len_max` bytes.
+    ///
+    /// # Errors
+    ///
+    /// Returns the operating system's error; [`io::ErrorKind::NotFound`] if the file does not exist.
+    fn read_at(&self, name: &str, offset: u64, len_max: u64) -> io::Result<Vec<u8>>;
+
     /// Reads a file from its beginning, up to `len_max` bytes.
     ///
     /// # Errors
     ///
     /// Returns the operating system's error; [`io::ErrorKind::NotFound`] if the file does not exist.
-    fn read(&self, name: &str, len_max: u64) -> io::Result<Vec<u8>>;
+    fn read(&self, name: &str, len_max: u64) -> io::Result<Vec<u8>> {
+        self.read_at(name, 0, len_max)
+    }
+
+    /// Returns the number of bytes that can still be written.
+    ///
+    /// # Errors
+    ///
+    /// Returns the operating system's error.
+    fn free_bytes(&self) -> io::Result<u64>;
 
     /// Creates a file.
     ///
@@ -91,4 +107,28 @@ pub trait File {
     /// Returns the operating system's error. Then it is unknown which bytes survive. If a second sync succeeds, the
     /// bytes that the first one lost are still lost.
     fn sync(&mut self) -> io::Result<()>;
+}
+
+/// File that is read from its beginning to its end.
+#[derive(Debug)]
+pub struct Reader<'a, D> {
+    disk: &'a D,
+    name: String,
+    offset: u64,
+}
+
+impl<'a, D> Reader<'a, D> {
+    /// Returns a reader for the file `name`. If that does not exist, the first read fails.
+    pub fn new(disk: &'a D, name: String) -> Reader<'a, D> {
+        Reader { disk, name, offset: 0 }
+    }
+}
+
+impl<D: Disk> io::Read for Reader<'_, D> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let bytes = self.disk.read_at(&self.name, self.offset, buffer.len() as u64)?;
+        buffer[..bytes.len()].copy_from_slice(&bytes);
+        self.offset += bytes.len() as u64;
+        Ok(bytes.len())
+    }
 }

@@ -56,6 +56,10 @@ pub enum EventKind {
         /// Index of the last entry that the snapshot covers.
         through: u64,
     },
+    /// The server gave up a snapshot, its own or its leader's, because its disk is full.
+    SnapshotFailed,
+    /// The server learned that its removal from the cluster is committed.
+    Removed,
     /// The server installed its leader's snapshot.
     Restored {
         /// Index of the last entry that the snapshot covers, if known.
@@ -134,6 +138,8 @@ impl Event {
             EventKind::Leader { leader } => format!("{leader} leads"),
             EventKind::Members { members, since } => format!("{members}{}", suffix("since", since)),
             EventKind::Snapshot { through } => format!("took a snapshot up to {through}"),
+            EventKind::SnapshotFailed => "gave up a snapshot".into(),
+            EventKind::Removed => "is no longer a member, and can be stopped".into(),
             EventKind::Restored { through } => {
                 format!("installed the leader's snapshot{}", suffix("up to", through))
             }
@@ -154,6 +160,9 @@ impl Event {
         match self.kind {
             EventKind::Role { reason, .. } if reason != RoleReason::Unknown => Some(reason.to_string()),
             EventKind::Truncated { .. } => Some("conflict with the leader's log (§5.3)".into()),
+            EventKind::SnapshotFailed => {
+                Some("the disk is full; free some space before the log needs it".into())
+            }
             EventKind::Refused { .. } => Some("another change is in progress (dissertation 4.1)".into()),
             _ => None,
         }

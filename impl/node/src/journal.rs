@@ -36,7 +36,7 @@
 //! |---|---|---|
 //! | 1, begin | real time; configuration of the core; contents of the disk; [outcome](StepDigest) | first record |
 //! | 2, step | real time, the core's time, input, [outcome](StepDigest) | one for each step |
-//! | 3, batch | empty: all effects that waited for the disk were passed to it | between steps |
+//! | 3, output | empty: the host took the output of the driver | between steps |
 //! | 4, end | number of steps | last record after a clean stop |
 //! | 5, unfinished | real time, the core's time, and the input in which the core panicked | last record |
 //!
@@ -56,12 +56,12 @@ use std::sync::Arc;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use parking_lot::Mutex;
-use raftlab_core::{Config, Durable, Effects, Input, NodeId, Raft, Time};
+use raftlab_core::{Config, DiskIo, Durable, Effects, Input, NodeId, Raft, Time};
 
 pub use self::read::{ReadError, Reader};
 pub use self::record::{CoreConfig, CoreStart, Kind, Record, Step, StepDigest};
 use self::record::{HEAD_BYTES, Head};
-use crate::replica::Observer;
+use crate::node::Observer;
 use crate::wal::Identity;
 
 /// File extension of journals: recordings of everything that a core received.
@@ -221,11 +221,11 @@ impl Drop for Journal {
 }
 
 impl Observer for Recorder {
-    fn before_recovery(&mut self, config: &Config, durable: &Durable) {
+    fn before_recovery(&mut self, config: &Config, disk_io: DiskIo, durable: &Durable) {
         let mut buffer = self.0.lock();
         let real = (buffer.true_time)();
         buffer.begin(Kind::Begin);
-        buffer.put(&(real, CoreConfig::of(config), durable));
+        buffer.put(&(real, CoreConfig::of(config, disk_io), durable));
     }
 
     fn before_step(&mut self, now: Time, input: &Input) {
@@ -243,9 +243,9 @@ impl Observer for Recorder {
         buffer.seal();
     }
 
-    fn batch_taken(&mut self) {
+    fn output_taken(&mut self) {
         let mut buffer = self.0.lock();
-        buffer.begin(Kind::Batch);
+        buffer.begin(Kind::Output);
         buffer.seal();
     }
 }

@@ -1,7 +1,7 @@
 //! State machine: a key-value store with client sessions, which make retries safe (dissertation 6.3).
 //!
 //! The store changes only when it applies the next committed entry. It uses no clock and no random numbers. So after
-//! the same entries, all servers have the same store, byte for byte, and a [snapshot](Store::snapshot) of one server is
+//! the same entries, all servers have the same store, byte for byte, and a [snapshot](Store::into_pieces) of one server is
 //! valid for all. An invalid command is skipped by every server in the same way.
 //!
 //! # Snapshots without a pause
@@ -12,21 +12,19 @@
 //! one.
 
 mod command;
+mod stream;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
 use raftlab_core::{Entry, Index, LogId, NodeId, Payload, SessionId, SessionOutcome, Sessions};
-use serde::{Deserialize, Serialize};
 
 pub use self::command::{Bytes, Command, Malformed, MemberChange, Operation, Response};
+pub use self::stream::{RestoreError, Summary};
 use crate::peers::Peers;
 
 const SHARDS: usize = 256;
-
-/// Version of the snapshot format.
-const FORMAT: u8 = 2;
 
 /// Maximum number of open sessions. Every client has one.
 pub const SESSIONS_MAX: NonZeroUsize = NonZeroUsize::new(10_000).expect("not 0");
@@ -45,10 +43,18 @@ pub struct Store {
     prepared: Option<MemberChange>,
 }
 
-type Shard = BTreeMap<Bytes, Pair>;
+type Shard = BTreeMap<Bytes, Stored>;
+
+/// Value in a shard. It is the end of `bytes`, which may be the command that wrote it: then log and store share them.
+#[derive(Clone, Debug, Eq)]
+struct Stored {
+    bytes: Arc<[u8]>,
+    start: usize,
+    revision: Index,
+}
 
 /// Value and its revision.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pair {
     /// Value.
     pub value: Bytes,
@@ -81,30 +87,6 @@ pub enum Applied {
     Invalid,
 }
 
-/// First part of an encoded snapshot: everything except the key-value pairs, which follow it.
-#[derive(Serialize, Deserialize)]
-struct Head {
-    applied: LogId,
-    sessions: Arc<Sessions<Response>>,
-    peers: Peers,
-    removed: BTreeSet<NodeId>,
-    prepared: Option<MemberChange>,
-    pairs: u64,
-}
-
-/// Reason why a snapshot cannot be restored.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum RestoreError {
-    /// The snapshot has another format.
-    #[error(
-        "the snapshot has format {0}, but this program reads format {FORMAT}: use the version that wrote it"
-    )]
-    Format(u8),
-    /// The bytes are not a valid snapshot.
-    #[error("the snapshot of the key-value store is invalid")]
-    Malformed,
-}
-
 impl Default for Store {
     fn default() -> Store {
         Store::new(SESSIONS_MAX, Peers::default())
@@ -125,8 +107,15 @@ impl Store {
     }
 
     /// Returns the value of a key, with its revision.
-    pub fn get(&self, key: &[u8]) -> Option<&Pair> {
-        self.shards[shard_of(key)].get(key)
+    pub fn get(&self, key: &[u8]) -> Option<Pair> {
+        let stored = self.shards[shard_of(key)].get(key)?;
+        Some(Pair { value: stored.value().into(), revision: stored.revision })
+    }
+
+    /// Returns this store without what it knows of the servers of its cluster.
+    #[must_use]
+    pub fn for_new_cluster(self) -> Store {
+        Store { peers: Peers::default(), removed: BTreeSet::new(), prepared: None, ..self }
     }
 
     /// Returns the number of keys.
@@ -168,14 +157,14 @@ impl Store {
             Some(MemberChange::Remove(server)) => _ = self.removed.insert(server),
             None => {}
         }
-        let Payload::Command(command) = &entry.payload else { return Applied::Nothing };
-        match Command::decode(command) {
-            Ok(command) => self.execute(entry.id.index, command),
+        let Payload::Command(encoded) = &entry.payload else { return Applied::Nothing };
+        match Command::decode(encoded) {
+            Ok(command) => self.execute(entry.id.index, command, &encoded.0),
             Err(Malformed) => Applied::Invalid,
         }
     }
 
-    fn execute(&mut self, at: Index, command: Command) -> Applied {
+    fn execute(&mut self, at: Index, command: Command, encoded: &Arc<[u8]>) -> Applied {
         match command {
             Command::Open => Applied::Opened(Arc::make_mut(&mut self.sessions).open(at).session),
             Command::Note { server, address } => {
@@ -189,11 +178,14 @@ impl Store {
             Command::Execute { request, operation } => {
                 let shard = Arc::make_mut(&mut self.shards[shard_of(&operation.key().0)]);
                 let Some(request) = request else {
-                    return Applied::Done { response: operation.execute(at, shard), is_repeated: false };
+                    return Applied::Done {
+                        response: operation.execute(at, encoded, shard),
+                        is_repeated: false,
+                    };
                 };
                 let sessions = Arc::make_mut(&mut self.sessions);
                 let mut whole = None;
-                let execute = || whole.insert(operation.execute(at, shard)).to_kept();
+                let execute = || whole.insert(operation.execute(at, encoded, shard)).to_kept();
                 let (kept, is_repeated) = match sessions.apply(at, request, execute) {
                     SessionOutcome::Executed(response) => (response, false),
                     SessionOutcome::Repeated(response) => (response, true),
@@ -204,67 +196,22 @@ impl Store {
             }
         }
     }
+}
 
-    /// Encodes the store. Equal stores have equal bytes.
-    pub fn snapshot(&self) -> Vec<u8> {
-        self.shards.iter().fold(self.encode_head(), |bytes, shard| encode_shard(shard, bytes))
+impl Stored {
+    fn new(value: Arc<[u8]>, revision: Index) -> Stored {
+        Stored { bytes: value, start: 0, revision }
     }
 
-    /// Returns the bytes of [`snapshot`](Store::snapshot) in pieces. Each piece is encoded on demand, and then its
-    /// shard is dropped.
-    pub fn into_pieces(self) -> impl Iterator<Item = Vec<u8>> {
-        let head = self.encode_head();
-        let shards = self.shards.into_iter();
-        std::iter::once(head).chain(shards.map(|shard| encode_shard(&shard, Vec::new())))
-    }
-
-    fn encode_head(&self) -> Vec<u8> {
-        let head = Head {
-            applied: self.applied,
-            sessions: Arc::clone(&self.sessions),
-            peers: self.peers.clone(),
-            removed: self.removed.clone(),
-            prepared: self.prepared.clone(),
-            pairs: self.len() as u64,
-        };
-        postcard::to_extend(&head, vec![FORMAT]).expect("a store can be encoded")
-    }
-
-    /// Restores a store from a snapshot.
-    ///
-    /// # Errors
-    ///
-    /// Returns an error if the bytes are not a snapshot in the current format.
-    pub fn restore(bytes: &[u8]) -> Result<Store, RestoreError> {
-        let (format, bytes) = bytes.split_first().ok_or(RestoreError::Malformed)?;
-        if *format != FORMAT {
-            return Err(RestoreError::Format(*format));
-        }
-        let malformed = |_| RestoreError::Malformed;
-        let (head, mut rest) = postcard::take_from_bytes::<Head>(bytes).map_err(malformed)?;
-        let mut shards: Vec<Shard> = vec![Shard::new(); SHARDS];
-        let mut last = None;
-        for _ in 0..head.pairs {
-            let ((key, pair), left) = postcard::take_from_bytes::<(Bytes, Pair)>(rest).map_err(malformed)?;
-            let place = Some((shard_of(&key.0), key.clone()));
-            // Each store has exactly one encoding, so the pairs must be in order.
-            if place <= last {
-                return Err(RestoreError::Malformed);
-            }
-            shards[shard_of(&key.0)].insert(key, pair);
-            (last, rest) = (place, left);
-        }
-        if !rest.is_empty() {
-            return Err(RestoreError::Malformed);
-        }
-        let shards = shards.into_iter().map(Arc::new).collect();
-        let Head { applied, sessions, peers, removed, prepared, pairs: _ } = head;
-        Ok(Store { applied, shards, sessions, peers, removed, prepared })
+    fn value(&self) -> &[u8] {
+        &self.bytes[self.start..]
     }
 }
 
-fn encode_shard(shard: &Shard, bytes: Vec<u8>) -> Vec<u8> {
-    shard.iter().fold(bytes, |bytes, pair| postcard::to_extend(&pair, bytes).expect("a pair can be encoded"))
+impl PartialEq for Stored {
+    fn eq(&self, other: &Stored) -> bool {
+        (self.revision, self.value()) == (other.revision, other.value())
+    }
 }
 
 fn shard_of(key: &[u8]) -> usize {

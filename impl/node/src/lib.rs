@@ -1,34 +1,35 @@
 //! One Raft server, without threads or sockets.
 //!
 //! The crate [`raftlab_core`] is the Raft algorithm as a pure function. This crate adds everything else that one server
-//! needs: a write-ahead log, a key-value store as the state machine, timers, and the message format. It starts no
+//! needs: a write-ahead log, a key-value store as the state machine, snapshot files, and the message format. It starts no
 //! thread and opens no socket. A **host** does that and drives the server: the real process in `raftlab-server`, or the
 //! simulator in virtual time.
 //!
 //! # Where to start
 //!
 //! [`Node`](node::Node) is the whole server. The host passes it messages, client requests and due timers, and carries
-//! out the [`Output`](node::Output): messages to send, replies to clients, and batches to write to disk.
+//! out the [`Output`](node::Output): messages to send, replies to clients, batches for the log, and jobs on
+//! snapshot files.
 //!
 //! ```text
 //!   messages, requests ──►  node::Node  ──► messages, replies
-//!                             │   │
-//!            kv::Store  ◄─────┘   └─────►  replica::Replica  ──► batches ──►  wal::Wal  ──►  disk::Disk
-//!            state machine                 the core, and effects that wait for the disk
+//!                           the core's      batches ──►  wal::Wal              ──►  disk::Disk
+//!                           Driver, and     jobs    ──►  snapshots::Snapshots  ──►  disk::Disk
+//!                           kv::Store
 //! ```
 //!
 //! | module | contents |
 //! |---|---|
-//! | [`node`] | the server: core, state machine, timers, waiting clients |
-//! | [`replica`] | the core, and the effects that must wait for the disk |
-//! | [`wal`] | write-ahead log: segments, snapshots, recovery |
+//! | [`node`] | the server: driver, state machine, waiting clients |
+//! | [`wal`] | write-ahead log: segments, checkpoints, recovery |
+//! | [`snapshots`] | snapshot files: taken, sent, received and loaded as streams |
 //! | [`disk`] | the file system as the log needs it: a real directory, or a disk in memory that can crash |
 //! | [`amnesia`] | detection of a server that has lost synced writes |
 //! | [`kv`] | state machine: keys, values, client sessions |
 //! | [`wire`] | datagrams between servers |
 //! | [`peers`] | names and addresses of the servers |
 //! | [`protocol`] | flags that set how the protocol works |
-//! | [`timers`], [`clock`] | timeouts, and a clock that faults can distort |
+//! | [`clock`] | a clock that faults can distort |
 //! | [`journal`] | recording of every input of the core, for replay |
 //! | [`status`], [`role`] | state of a server, and why it took its role |
 //! | [`event`] | events of a server, as values |
@@ -41,7 +42,7 @@
 //! # Invariants
 //!
 //! - The crate does not depend on the model checker or the simulator, and it cannot disable a rule of the core.
-//! - The real process and the simulator run the same [`Replica`](replica::Replica) on the same [`Wal`](wal::Wal). Only
+//! - The real process and the simulator run the same [`Node`](node::Node) on the same [`Wal`](wal::Wal). Only
 //!   disk, clock and network differ.
 //! - Invalid input from a disk or the network is rejected with a reason. It never causes a panic.
 //!
@@ -56,6 +57,7 @@ pub mod disk;
 pub mod event;
 pub mod journal;
 pub mod kv;
+mod lag;
 pub mod load;
 pub mod metrics;
 pub mod node;
@@ -63,12 +65,11 @@ pub mod operation;
 pub mod peers;
 pub mod protocol;
 pub mod queue;
-pub mod replica;
 pub mod retry;
 pub mod role;
+pub mod snapshots;
 pub mod status;
 pub mod syncs;
-pub mod timers;
 pub mod traffic;
 pub mod wal;
 pub mod wire;

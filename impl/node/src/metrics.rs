@@ -66,6 +66,7 @@ impl Metrics {
             base: status.base.0,
             members: members(status, &self.addresses),
             waiting: self.waiting,
+            sent: self.traffic.sent_by_kind().map(|(_, count)| count).sum(),
             keys: status.keys as u64,
             read_mode: read_mode(status.features.reads).into(),
             fsync_p50_us,

@@ -1,10 +1,7 @@
-//! A complete server without its process: core, state machine, timers, and waiting clients.
+//! A complete server without its process: the core's driver, the state machine, and waiting clients.
 //!
-//! The host passes in [`NodeInput`]s and carries out the [`Output`]. A host is a process with sockets and threads, or a
-//! simulator.
-//!
-//! The host also runs the disk. Whenever the disk is free, the host takes a [batch](Node::batch), writes it, and
-//! reports it as [finished](Node::finish).
+//! The host passes in [`NodeInput`]s, lets due timers fire, and then carries out one [`Output`] for all of that. A host is
+//! a process with sockets and threads, or a simulator.
 //!
 //! # Replies to clients
 //!
@@ -22,19 +19,21 @@
 //! If an entry is truncated, its client gets no reply yet, because a later leader may still commit the entry. A client
 //! that does not know the outcome of its command sends it again, in the same session and with the same number.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::mem;
 use std::sync::Arc;
 
 use raftlab_core::{
-    Answer, Change, Config, Durable, Entry, Ignored, Index, Input, LogId, Membership, Message, NodeId, Raft,
-    ReadAt, ReadId, Refusal, Snapshot, Span, Standing, Time, Timer,
+    Answer, Apply, Batch, Body, Change, Compaction, Config, DiskIo, Driver, Durable, Effects, Entry, Ignored,
+    Index, Input, LogId, Membership, Message, NodeId, Options, Raft, ReadAt, ReadId, Refusal, Snapshot, Span,
+    Standing, Time, Timing, Write,
 };
 
-use crate::kv::{Applied, Bytes, Command, MemberChange, Pair, RestoreError, Store};
+use crate::kv::{Applied, Bytes, Command, MemberChange, Pair, Store};
+use crate::lag::Lag;
 use crate::peers::Address;
-use crate::replica::{Batch, DiskIo, Observer, Replica, StateMachineInput, StepOutput, Written};
-use crate::timers::{Timers, Timing};
+use crate::role::{Before, RoleReason};
+use crate::snapshots::{Job, SnapshotInput};
 
 /// Maximum time until a client gets a reply. Without this limit, clients of a disconnected leader could wait without
 /// end.
@@ -45,12 +44,23 @@ pub const WAIT_MAX: Span = Span(60_000_000);
 /// Above this limit, clients get [`Reply::Busy`]. Otherwise a disconnected leader would fill its disk and its memory.
 pub const UNCOMMITTED_MAX: u64 = 16_384;
 
+/// Number of election timeouts for which a follower ignores the leader's snapshot after its disk was too full for it. The
+/// leader would otherwise start again at once, and without end.
+const FULL_DISK_PAUSE: u64 = 10;
+
 /// Server that is driven by a host.
 #[derive(Debug)]
 pub struct Node {
-    replica: Replica,
+    driver: Driver,
+    timing: Timing,
     store: Store,
-    timers: Timers,
+    /// Stores from the leader's snapshots that the core has installed. Each replaces `store` when the log has recorded it.
+    received: VecDeque<Store>,
+    /// Time before which chunks of the leader's snapshot are dropped ([`FULL_DISK_PAUSE`]).
+    paused_until: Time,
+    observer: Option<Box<dyn Observer>>,
+    role_reason: RoleReason,
+    lag: Lag,
     /// Clients that wait for a command or a membership change, by its entry. After a server has lost leadership and won
     /// it again, several clients may wait at one index, in different terms.
     proposals: BTreeMap<LogId, Waiter>,
@@ -58,9 +68,8 @@ pub struct Node {
     reads: BTreeMap<ReadId, (Waiter, Bytes)>,
     /// Id of the latest read.
     last_read: u64,
-    snapshots: Snapshots,
     counters: Counters,
-    /// Effects of the current call, which it returns to the host.
+    /// Replies and jobs that the host has not taken yet.
     output: Output,
 }
 
@@ -77,13 +86,17 @@ impl Waiter {
     }
 }
 
-/// Policy and state of snapshots.
-#[derive(Clone, Copy, Debug)]
-struct Snapshots {
-    /// Number of entries between snapshots; 0 disables snapshots.
-    entries: u64,
-    /// True if a snapshot is being encoded.
-    in_progress: bool,
+/// Observer of a server's core. It runs on the core's thread and cannot influence the core.
+pub trait Observer: std::fmt::Debug + Send {
+    /// Called before the core starts from the contents of its disk. [`after_step`](Observer::after_step) is called when
+    /// the core has started.
+    fn before_recovery(&mut self, config: &Config, disk_io: DiskIo, durable: &Durable);
+    /// Called before the core processes an input.
+    fn before_step(&mut self, now: Time, input: &Input);
+    /// Called after a step, with the new state of the core and its effects.
+    fn after_step(&mut self, raft: &Raft, effects: &Effects);
+    /// Called when the host takes an output of the driver that is not empty.
+    fn output_taken(&mut self);
 }
 
 /// Settings of a server, in addition to the core's [`Config`].
@@ -95,33 +108,23 @@ pub struct Settings {
     pub seed: u64,
     /// Behavior of a leader while its disk writes.
     pub disk_io: DiskIo,
-    /// Number of entries between snapshots; 0 disables snapshots.
-    pub snapshot_entries: u64,
+    /// Moment at which a snapshot is taken; `None` for never.
+    pub compaction: Option<Compaction>,
 }
 
 /// Identifier of a client request, chosen by the host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RequestId(pub u64);
 
-/// Input of a server, except for timers and its disk.
+/// Input of a server, except for its due timers.
 #[derive(Clone, Debug)]
 pub enum NodeInput {
-    /// A message arrived.
-    Receive {
-        /// Sender.
-        from: NodeId,
-        /// Message.
-        message: Message,
-    },
+    /// Input for the core: a message, or the confirmation of a batch.
+    Core(Input),
     /// A client sent a request.
     Request(RequestId, Request),
-    /// The host has encoded the store from [`Output::snapshot`].
-    Snapshot {
-        /// Last entry included in the snapshot.
-        through: Index,
-        /// Encoded store.
-        state: Arc<[u8]>,
-    },
+    /// A job on snapshot files has ended.
+    Snapshot(SnapshotInput),
 }
 
 /// Request of a client.
@@ -152,8 +155,8 @@ pub enum Reply {
     Value(Option<Pair>),
     /// Copy of the store.
     Store(Box<Store>),
-    /// Leadership is being transferred to the named server. A request for a transfer has succeeded, or found one in
-    /// progress. Any other request had no effect.
+    /// The named server will lead. A request for a transfer has succeeded, in place of any earlier one. Any other request
+    /// had no effect.
     Transferring(NodeId),
     /// The request had no effect, because this server is not the leader. Contains the leader, if known.
     NotLeader(Option<NodeId>),
@@ -161,7 +164,7 @@ pub enum Reply {
     Refused(Refusal),
     /// The server was not added, because a removed server had its name.
     WasRemoved(NodeId),
-    /// The transfer had no effect, because its target is not another voter.
+    /// The transfer had no effect, because its target is not a voter.
     NoPeer(NodeId),
     /// The command was not executed, and never will be: another entry was committed instead.
     Replaced,
@@ -179,8 +182,10 @@ pub struct Output {
     pub messages: Vec<(NodeId, Message)>,
     /// Replies to clients.
     pub replies: Vec<(RequestId, Reply)>,
-    /// Store to encode as a snapshot, to be returned as [`NodeInput::Snapshot`].
-    pub snapshot: Option<Store>,
+    /// Writes for the log. Their confirmation is the next [`NodeInput::Core`] from the disk.
+    pub batch: Option<Batch>,
+    /// Work on snapshot files.
+    pub jobs: Vec<Job>,
 }
 
 /// Counters since the server started.
@@ -200,6 +205,8 @@ pub struct Counters {
     pub snapshots_taken: u64,
     /// Snapshots that were received from a leader, and installed.
     pub snapshots_installed: u64,
+    /// Snapshots that were given up because the disk was full.
+    pub snapshots_failed: u64,
     /// Received snapshot chunks that this server did not use.
     pub chunks_ignored: u64,
     /// Uncommitted entries removed because they conflicted with a leader's log (§5.3).
@@ -207,42 +214,66 @@ pub struct Counters {
 }
 
 impl Node {
-    /// Starts a server from the contents of its disk. `store` is the initial state of the state machine, unless the
-    /// disk contains a snapshot. `observer` sees every step of the core.
-    ///
-    /// # Errors
-    ///
-    /// Returns an error if the snapshot on disk does not contain a valid store.
+    /// Starts a server from the contents of its disk. `store` is the initial state of the state machine: that of the
+    /// snapshot, if there is one ([`load`](crate::snapshots::load)). `observer` sees every step of the core.
     pub fn recover(
         config: Config,
         durable: Durable,
         store: Store,
         settings: Settings,
         now: Time,
-        observer: Option<Box<dyn Observer>>,
-    ) -> Result<(Node, Output), RestoreError> {
-        let (replica, step_output) = Replica::recover(config, durable, settings.disk_io, observer);
-        let mut node = Node {
-            replica,
+        mut observer: Option<Box<dyn Observer>>,
+    ) -> Node {
+        let Settings { timing, seed, disk_io, compaction } = settings;
+        if let Some(observer) = &mut observer {
+            observer.before_recovery(&config, disk_io, &durable);
+        }
+        let options =
+            Options { timing: Some(timing), seed, disk_io, compaction, applied: store.applied().index };
+        let driver = Driver::start_observed(config, durable, options, now, |raft, effects| {
+            if let Some(observer) = &mut observer {
+                observer.after_step(raft, effects);
+            }
+        });
+        Node {
+            driver,
+            timing,
             store,
-            timers: Timers::new(settings.timing, settings.seed),
+            received: VecDeque::new(),
+            paused_until: Time(0),
+            observer,
+            role_reason: RoleReason::default(),
+            lag: Lag::default(),
             proposals: BTreeMap::new(),
             reads: BTreeMap::new(),
             last_read: 0,
-            snapshots: Snapshots { entries: settings.snapshot_entries, in_progress: false },
             counters: Counters::default(),
             output: Output::default(),
-        };
-        node.handle(now, step_output)?;
-        // The snapshot on its own disk was loaded, not installed.
-        node.counters.snapshots_installed = 0;
-        let output = mem::take(&mut node.output);
-        Ok((node, output))
+        }
     }
 
-    /// Returns the core, with the effects that wait for the disk.
-    pub fn replica(&self) -> &Replica {
-        &self.replica
+    /// Returns the driver, which knows the timers and what waits for the disk.
+    pub fn driver(&self) -> &Driver {
+        &self.driver
+    }
+
+    /// Returns the core.
+    pub fn raft(&self) -> &Raft {
+        self.driver.raft()
+    }
+
+    /// Returns why the server took its current role.
+    pub fn role_reason(&self) -> RoleReason {
+        self.role_reason
+    }
+
+    /// Returns whether the server has not applied what its leader had committed an election timeout ago. A leader is
+    /// behind until it has committed an entry of its own term.
+    pub fn is_behind(&self) -> bool {
+        if self.raft().is_leader() {
+            return self.store.applied().term < self.raft().term();
+        }
+        self.lag.is_behind(self.timing.election())
     }
 
     /// Returns the state machine.
@@ -252,7 +283,7 @@ impl Node {
 
     /// Returns the durations of the timers.
     pub fn timing(&self) -> Timing {
-        self.timers.timing()
+        self.timing
     }
 
     /// Returns the counters since the server started.
@@ -270,66 +301,75 @@ impl Node {
         self.reads.len()
     }
 
-    /// Processes an event. `now` is the time on the server's clock. Read it after the event has arrived.
-    ///
-    /// # Errors
-    ///
-    /// Returns an error if a leader's snapshot does not contain a valid store. Then the leader runs another version.
-    pub fn step(&mut self, now: Time, event: NodeInput) -> Result<Output, RestoreError> {
-        match event {
-            NodeInput::Receive { from, message } => self.step_core(now, Input::Receive { from, message })?,
-            NodeInput::Request(id, request) => self.request(now, id, request)?,
-            NodeInput::Snapshot { through, state } => {
-                self.snapshots.in_progress = false;
-                let step_output = self.replica.step(now, Input::Compact { through, state });
-                self.counters.snapshots_taken +=
-                    u64::from(matches!(step_output.answer, Some(Answer::Compacted(_))));
-                self.handle(now, step_output)?;
+    /// Processes an input. `now` is the time on the server's clock. Read it after the input has arrived.
+    pub fn step(&mut self, now: Time, input: NodeInput) {
+        match input {
+            NodeInput::Core(Input::Receive {
+                message: Message { body: Body::InstallSnapshot(_), .. },
+                ..
+            }) if now < self.paused_until => {
+                self.counters.chunks_ignored += 1;
+            }
+            NodeInput::Core(input) => _ = self.step_core(now, input),
+            NodeInput::Request(id, request) => self.request(now, id, request),
+            NodeInput::Snapshot(SnapshotInput::Finished(input, store)) => {
+                let snapshot = self.raft().snapshot().cloned();
+                let answer = self.step_core(now, input);
+                self.counters.snapshots_taken += u64::from(matches!(answer, Some(Answer::Compacted(_))));
+                let is_installed =
+                    self.raft().snapshot().map(Arc::as_ptr) != snapshot.as_ref().map(Arc::as_ptr);
+                self.received.extend(store.filter(|_| is_installed).map(|store| *store));
+            }
+            NodeInput::Snapshot(SnapshotInput::DiskFull(chunk)) => {
+                self.counters.snapshots_failed += 1;
+                match chunk {
+                    Some(chunk) => {
+                        self.paused_until = now.after(Span(self.timing.election().0 * FULL_DISK_PAUSE));
+                        self.step_core(now, chunk.failed());
+                    }
+                    None => self.driver.snapshot_failed(),
+                }
             }
         }
-        Ok(mem::take(&mut self.output))
-    }
-
-    /// Makes a running timer due now. Returns whether it was running.
-    pub fn expire(&mut self, timer: Timer, now: Time) -> bool {
-        self.replica.raft().timers().contains(&timer) && self.timers.expire(timer, now)
     }
 
     /// Fires all due timers, and replies to clients that have waited for [`WAIT_MAX`].
-    ///
-    /// # Errors
-    ///
-    /// Returns the same errors as [`step`](Node::step).
-    pub fn wake(&mut self, now: Time) -> Result<Output, RestoreError> {
-        while let Some(timer) = self.timers.pop(now, self.replica.raft().timers()) {
-            self.step_core(now, Input::Timeout(timer))?;
+    pub fn wake(&mut self, now: Time) {
+        while let Some(timer) = self.driver.due(now) {
+            self.step_core(now, Input::Timeout(timer));
         }
         self.answer_timed_out(now);
-        Ok(mem::take(&mut self.output))
     }
 
-    /// Returns when the next timer is due on the server's clock.
-    pub fn next_wake(&self) -> Option<Time> {
-        self.timers.next(self.replica.raft().timers())
+    /// Applies what is committed, and returns what the host must do because of all inputs since the last call.
+    pub fn output(&mut self) -> Output {
+        let output = self.driver.output();
+        if let Some(observer) = self.observer.as_mut().filter(|_| !output.is_empty()) {
+            observer.output_taken();
+        }
+        for apply in output.apply {
+            match apply {
+                Apply::Restore(snapshot) => self.restore(&snapshot),
+                Apply::Entry(entry) => self.apply(&entry),
+                Apply::Read(read) => self.answer(read),
+                Apply::TakeSnapshot(_) => self.output.jobs.push(Job::Take(self.store.clone())),
+            }
+        }
+        self.lag.apply(self.store.applied().index);
+        let leader = self.raft().leader();
+        for (waiter, _) in output.refused.iter().filter_map(|id| self.reads.remove(id)) {
+            self.counters.reads_refused += 1;
+            self.output.replies.push((waiter.request_id, Reply::NotLeader(leader)));
+        }
+        self.output.jobs.extend(output.chunks_to_send.into_iter().map(Job::Send));
+        for chunk in output.chunks_to_store {
+            let present = chunk.is_last().then(|| self.store.clone());
+            self.output.jobs.push(Job::Receive(chunk, present));
+        }
+        Output { messages: output.messages, batch: output.batch, ..mem::take(&mut self.output) }
     }
 
-    /// Returns the next batch to write, if there is one and the disk is free.
-    pub fn batch(&mut self) -> Option<Batch> {
-        self.replica.batch()
-    }
-
-    /// Processes the confirmation that a batch is on disk.
-    ///
-    /// # Errors
-    ///
-    /// Returns the same errors as [`step`](Node::step).
-    pub fn finish(&mut self, now: Time, written: Written) -> Result<Output, RestoreError> {
-        let step_output = self.replica.finish(now, written);
-        self.handle(now, step_output)?;
-        Ok(mem::take(&mut self.output))
-    }
-
-    fn request(&mut self, now: Time, id: RequestId, request: Request) -> Result<(), RestoreError> {
+    fn request(&mut self, now: Time, id: RequestId, request: Request) {
         let reply = match request {
             Request::GetStale(key) => self.value(&key),
             Request::Export => Reply::Store(Box::new(self.store.clone())),
@@ -341,32 +381,48 @@ impl Node {
             Request::Transfer(to) => return self.ask(now, id, Input::Transfer(to)),
         };
         self.output.replies.push((id, reply));
-        Ok(())
     }
 
-    fn step_core(&mut self, now: Time, input: Input) -> Result<(), RestoreError> {
-        let step_output = self.replica.step(now, input);
-        self.handle(now, step_output)
+    /// Passes an input to the driver, and notes what the status and the observer need of it.
+    fn step_core(&mut self, now: Time, input: Input) -> Option<Answer> {
+        if let Some(observer) = &mut self.observer {
+            observer.before_step(now, &input);
+        }
+        match &input {
+            Input::Receive {
+                message: Message { term, body: Body::AppendEntries { commit, .. } }, ..
+            } if *term >= self.raft().term() => {
+                self.lag.hear(*commit, now);
+            }
+            Input::Persisted(_) => {
+                let snapshots = self.driver.writing().into_iter().flatten().filter_map(|write| match write {
+                    Write::Snapshot(snapshot) => Some(Job::Remove(snapshot.last.index)),
+                    _ => None,
+                });
+                self.output.jobs.extend(snapshots);
+            }
+            _ => {}
+        }
+        let (before, last) = (Before::new(self.raft(), &input), self.raft().log().last().index);
+        let answer = self.driver.step_observed(now, input, |raft, effects| {
+            self.observer.iter_mut().for_each(|observer| observer.after_step(raft, effects));
+            self.counters.count(effects, last);
+        });
+        self.role_reason = before.reason(self.raft()).unwrap_or(self.role_reason);
+        answer
     }
 
     /// Changes the membership. `address` belongs to the server that is added, if any. Appends nothing unless the whole
     /// change is allowed.
-    fn change(
-        &mut self,
-        now: Time,
-        request_id: RequestId,
-        change: Change,
-        address: Option<Address>,
-    ) -> Result<(), RestoreError> {
+    fn change(&mut self, now: Time, request_id: RequestId, change: Change, address: Option<Address>) {
         match self.prepare_change(&change, address) {
-            Ok(Some(prepared)) => self.step_core(now, Input::Propose(Command::Prepare(prepared).encode()))?,
-            Ok(None) => {}
-            Err(refusal) => {
-                self.output.replies.push((request_id, refusal));
-                return Ok(());
+            Ok(Some(prepared)) => {
+                _ = self.step_core(now, Input::Propose(Command::Prepare(prepared).encode()));
             }
+            Ok(None) => {}
+            Err(refusal) => return self.output.replies.push((request_id, refusal)),
         }
-        self.ask(now, request_id, Input::Reconfigure(change))
+        self.ask(now, request_id, Input::Reconfigure(change));
     }
 
     /// Returns what the store must record of a change, or the reply that refuses it. Returns `None` if the core will
@@ -379,7 +435,7 @@ impl Node {
         change: &Change,
         address: Option<Address>,
     ) -> Result<Option<MemberChange>, Reply> {
-        let raft = self.replica.raft();
+        let raft = self.raft();
         let Ok(next) = raft.check_change(change) else { return Ok(None) };
         let (log, applied) = (raft.log(), self.store.applied().index);
         // The previous change is committed, but the store may not know yet which server it removed.
@@ -397,9 +453,8 @@ impl Node {
     }
 
     /// Passes a client's request to the core. Replies at once, or stores the client until its entry is applied.
-    fn ask(&mut self, now: Time, request_id: RequestId, input: Input) -> Result<(), RestoreError> {
-        let step_output = self.replica.step(now, input);
-        let reply = match step_output.answer {
+    fn ask(&mut self, now: Time, request_id: RequestId, input: Input) {
+        let reply = match self.step_core(now, input) {
             Some(Answer::Proposed(id)) => {
                 self.counters.proposed += 1;
                 self.proposals.insert(id, Waiter { request_id, since: now });
@@ -407,19 +462,18 @@ impl Node {
             }
             Some(Answer::NotLeader { leader }) => Some(Reply::NotLeader(leader)),
             Some(Answer::Transferring { to }) => Some(Reply::Transferring(to)),
-            Some(Answer::NotAnotherVoter(server)) => Some(Reply::NoPeer(server)),
+            Some(Answer::StaysLeader) => Some(Reply::Transferring(self.raft().id())),
+            Some(Answer::NotAVoter(server)) => Some(Reply::NoPeer(server)),
             Some(Answer::Refused(refusal)) => Some(Reply::Refused(refusal)),
             Some(Answer::Reading | Answer::Compacted(_) | Answer::NotCompacted { .. }) | None => None,
         };
         self.output.replies.extend(reply.map(|reply| (request_id, reply)));
-        self.handle(now, step_output)
     }
 
-    fn read(&mut self, now: Time, request_id: RequestId, key: Bytes) -> Result<(), RestoreError> {
+    fn read(&mut self, now: Time, request_id: RequestId, key: Bytes) {
         self.last_read += 1;
         let id = ReadId(self.last_read);
-        let step_output = self.replica.step(now, Input::Read(id));
-        match step_output.answer {
+        match self.step_core(now, Input::Read(id)) {
             Some(Answer::NotLeader { leader }) => {
                 self.output.replies.push((request_id, Reply::NotLeader(leader)));
             }
@@ -429,43 +483,6 @@ impl Node {
             }
             _ => _ = self.reads.insert(id, (Waiter { request_id, since: now }, key)),
         }
-        self.handle(now, step_output)
-    }
-
-    /// Carries out a step's effects on timers and the state machine, and adds messages and replies to the output.
-    fn handle(&mut self, now: Time, step_output: StepOutput) -> Result<(), RestoreError> {
-        let promise = self.replica.raft().promise();
-        for timer in step_output.restart {
-            self.timers.restart(timer, promise, now);
-        }
-        self.output.messages.extend(step_output.messages);
-        self.counters.truncated += step_output.truncated;
-        self.counters.chunks_ignored +=
-            u64::from(step_output.ignored.is_some_and(|why| !matches!(why, Ignored::OtherTerm(_))));
-        for input in step_output.for_state_machine {
-            match input {
-                StateMachineInput::Restored(snapshot) => self.restore(&snapshot)?,
-                StateMachineInput::Committed(entries) => {
-                    for entry in &entries {
-                        self.apply(entry);
-                    }
-                }
-                StateMachineInput::Readable(reads) => {
-                    for read in reads {
-                        self.answer(read);
-                    }
-                }
-            }
-        }
-        let leader = self.replica.raft().leader();
-        for (waiter, _) in step_output.refused.iter().filter_map(|id| self.reads.remove(id)) {
-            self.counters.reads_refused += 1;
-            self.output.replies.push((waiter.request_id, Reply::NotLeader(leader)));
-        }
-        if self.output.snapshot.is_none() {
-            self.output.snapshot = self.begin_snapshot();
-        }
-        Ok(())
     }
 
     fn apply(&mut self, entry: &Entry) {
@@ -510,7 +527,7 @@ impl Node {
     /// Returns the number of this leader's uncommitted entries or of its unconfirmed reads, whichever is higher.
     /// Returns 0 if this server is not the leader.
     fn backlog(&self) -> u64 {
-        let raft = self.replica.raft();
+        let raft = self.raft();
         let Some(reads) = raft.reads() else { return 0 };
         let entries = raft.log().entries();
         let own = entries.len() - entries.partition_point(|entry| entry.id.term < raft.term());
@@ -518,12 +535,15 @@ impl Node {
         uncommitted.min(own as u64).max(reads.waiting.len() as u64)
     }
 
-    fn restore(&mut self, snapshot: &Snapshot) -> Result<(), RestoreError> {
-        self.store = Store::restore(&snapshot.state)?;
+    fn restore(&mut self, snapshot: &Snapshot) {
+        // Of several snapshots that waited for the same write, the driver passes on only the last.
+        let mut received = std::iter::from_fn(|| self.received.pop_front());
+        self.store = received
+            .find(|store| store.applied() == snapshot.last)
+            .expect("an installed snapshot was loaded");
         self.counters.snapshots_installed += 1;
         let covered = self.take_proposals_up_to(snapshot.last);
         self.output.replies.extend(covered.into_values().map(|waiter| (waiter.request_id, Reply::Unknown)));
-        Ok(())
     }
 
     fn answer(&mut self, read: ReadAt) {
@@ -538,32 +558,19 @@ impl Node {
     }
 
     fn value(&self, key: &Bytes) -> Reply {
-        Reply::Value(self.store.get(&key.0).cloned())
-    }
-
-    /// Returns a clone of the store if it is time for a snapshot.
-    ///
-    /// A leader does not replace a snapshot that it is still sending to a follower. But a follower that never receives
-    /// all of it must not block compaction, so after four times the usual number of entries the leader takes a new
-    /// snapshot anyway.
-    fn begin_snapshot(&mut self) -> Option<Store> {
-        let Snapshots { entries, in_progress } = self.snapshots;
-        let (raft, applied) = (self.replica.raft(), self.store.applied().index);
-        let grown = applied.0.saturating_sub(raft.log().base().index.0);
-        let is_time = entries > 0 && grown >= entries && !in_progress;
-        if !is_time
-            || is_sending_snapshot(raft) && grown < entries.saturating_mul(4)
-            || !raft.can_compact(applied)
-        {
-            return None;
-        }
-        self.snapshots.in_progress = true;
-        Some(self.store.clone())
+        Reply::Value(self.store.get(&key.0))
     }
 }
 
-/// Returns whether this server is a leader with a follower that needs its snapshot.
-fn is_sending_snapshot(raft: &Raft) -> bool {
-    let base = raft.log().base().index;
-    raft.peers().any(|peer| raft.progress(peer).is_some_and(|progress| progress.next_index <= base))
+impl Counters {
+    /// Counts the entries that a step has truncated from a log that ended at `last`, and the chunk that it ignored.
+    fn count(&mut self, effects: &Effects, last: Index) {
+        let kept = effects.writes().iter().filter_map(|write| match write {
+            Write::Log { after, .. } => Some(*after),
+            Write::Vote { .. } | Write::Snapshot(_) | Write::Promise(_) => None,
+        });
+        self.truncated += kept.min().map_or(0, |kept| last.0.saturating_sub(kept.0));
+        self.chunks_ignored +=
+            u64::from(effects.ignored.is_some_and(|why| !matches!(why, Ignored::OtherTerm(_))));
+    }
 }

@@ -2,19 +2,15 @@
 
 use std::str::FromStr;
 
-use raftlab_core::{Features, Lease, ReadMode, Span};
-use raftlab_units::{duration, micros};
+use raftlab_core::{Compaction, DiskIo, Features, Lease, ReadMode, Span, Timing, TimingError};
+use raftlab_units::{duration, micros, size};
 
 use crate::node::Settings;
-use crate::replica::DiskIo;
-use crate::timers::{Timing, TimingError};
-
-/// Maximum number of log entries in one message. Large entries reach the size limit of a datagram earlier.
-pub const MAX_ENTRIES: usize = 1024;
+use crate::wire::MTU_MIN;
 
 /// Flags that [`Protocol::set`] accepts: name, placeholder of the value, and help. A flag that means the same as in
 /// etcd has etcd's name.
-pub const FLAGS: [(&str, &str, &str); 8] = [
+pub const FLAGS: [(&str, &str, &str); 10] = [
     ("heartbeat-interval", "TIME", "Time between heartbeats of the leader [default: 100ms]"),
     (
         "election-timeout",
@@ -43,7 +39,23 @@ pub const FLAGS: [(&str, &str, &str); 8] = [
         "PERCENT",
         "Maximum clock drift between servers, for --read-mode lease [default: 10%]",
     ),
-    ("snapshot-count", "N", "Number of log entries that trigger a snapshot; 0 for never [default: 10000]"),
+    (
+        "snapshot-bytes",
+        "SIZE",
+        "Take a snapshot when the log has grown by a third of the last snapshot's size, and at least by this much \
+         [default: 16MiB]",
+    ),
+    (
+        "snapshot-count",
+        "N",
+        "Take a snapshot after this many log entries instead, whatever their size; 0 for never",
+    ),
+    (
+        "mtu",
+        "BYTES",
+        "Size of the largest packet between servers, which batches of entries do not exceed [default: that of the \
+         routes to the peers, at most 1500; 65535 on loopback]",
+    ),
     (
         "disk-io",
         "HOW",
@@ -62,7 +74,9 @@ pub struct Protocol {
     reads: Reads,
     /// Maximum clock drift between servers, as a share of the elapsed time.
     drift: f64,
-    snapshot_entries: u64,
+    compaction: Option<Compaction>,
+    /// Size of the largest packet between servers, in bytes; `None` if the host chooses.
+    pub mtu: Option<u16>,
     disk_io: DiskIo,
 }
 
@@ -84,7 +98,8 @@ impl Default for Protocol {
             check_quorum: true,
             reads: Reads::Index,
             drift: 0.1,
-            snapshot_entries: 10_000,
+            compaction: Some(Compaction::Bytes(16 << 20)),
+            mtu: None,
             disk_io: DiskIo::Parallel,
         }
     }
@@ -104,8 +119,22 @@ impl Protocol {
             "check-quorum" => self.check_quorum = parse(value, "true or false")?,
             "read-mode" => self.reads = parse(value, "index, lease or log")?,
             "max-clock-drift" => self.drift = share(value)?,
-            "snapshot-count" => self.snapshot_entries = parse(value, "a whole number")?,
-            "disk-io" => self.disk_io = parse(value, "parallel or inline")?,
+            "snapshot-bytes" => self.compaction = Some(Compaction::Bytes(size(value)?)),
+            "snapshot-count" => {
+                let count = parse(value, "a whole number")?;
+                self.compaction = (count > 0).then_some(Compaction::Entries(count));
+            }
+            "mtu" => {
+                let mtu = value.parse().ok().filter(|mtu| *mtu >= MTU_MIN);
+                self.mtu = Some(mtu.ok_or_else(|| format!("it must be {MTU_MIN} to {}", u16::MAX))?);
+            }
+            "disk-io" => {
+                self.disk_io = match value {
+                    "parallel" => DiskIo::Parallel,
+                    "inline" => DiskIo::Inline,
+                    _ => return Err("it must be parallel or inline".into()),
+                }
+            }
             _ => return Err(format!("--{flag} is not a flag of the protocol")),
         }
         Ok(())
@@ -118,7 +147,7 @@ impl Protocol {
     /// Returns an error if the timeouts contradict each other.
     pub fn settings(&self, seed: u64) -> Result<Settings, TimingError> {
         let timing = Timing::new(self.heartbeat, self.election)?;
-        Ok(Settings { timing, seed, disk_io: self.disk_io, snapshot_entries: self.snapshot_entries })
+        Ok(Settings { timing, seed, disk_io: self.disk_io, compaction: self.compaction })
     }
 
     /// Returns the optional features of the core.

@@ -78,7 +78,7 @@ pub enum RoleReason {
     NoMajority,
     /// This server was the leader, but its own disk finished no write.
     StalledDisk,
-    /// This server was the leader, but its removal is committed.
+    /// The removal of this server is committed.
     Removed,
     /// This server was the leader, but a follower answered with a newer term, which this server adopts only later
     /// (hashicorp/raft).

@@ -1,13 +1,12 @@
 //! Status of a server at one moment: its term, role, log and configuration. Two statuses can be compared to list what
 //! changed.
 
-use raftlab_core::{Features, Index, Membership, NodeId, Progress, Term};
+use raftlab_core::{Features, Index, Membership, NodeId, Progress, Term, Timing};
 
 use crate::event::EventKind;
 use crate::node::{Counters, Node};
 use crate::peers::Peers;
 use crate::role::{Role, RoleReason};
-use crate::timers::Timing;
 
 /// Status of a server, taken when its core's thread was last idle.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,6 +43,10 @@ pub struct Status {
     pub reads: usize,
     /// Number of keys in the store.
     pub keys: usize,
+    /// True if the server has not applied what its leader had committed an election timeout ago.
+    pub is_behind: bool,
+    /// True if the server knows that it was removed from the cluster.
+    pub is_removed: bool,
     /// Counters since the start.
     pub counters: Counters,
     /// Durations of the timers.
@@ -55,13 +58,13 @@ pub struct Status {
 impl Status {
     /// Returns the current status of a server.
     pub fn of(node: &Node) -> Status {
-        let raft = node.replica().raft();
+        let raft = node.raft();
         let progress = raft.membership().servers().filter_map(|peer| Some((peer, raft.progress(peer)?)));
         Status {
             server: raft.id(),
             term: raft.term(),
             role: Role::of(raft),
-            role_reason: node.replica().role_reason(),
+            role_reason: node.role_reason(),
             leader: raft.leader(),
             commit: raft.commit(),
             applied: node.store().applied().index,
@@ -77,6 +80,8 @@ impl Status {
             proposals: node.proposals(),
             reads: node.reads(),
             keys: node.store().len(),
+            is_behind: node.is_behind(),
+            is_removed: raft.is_removed(),
             counters: node.counters(),
             timing: node.timing(),
             features: raft.config().features(),
@@ -85,11 +90,13 @@ impl Status {
 
     /// Returns whether `node` has [changes](Status::changes) since this status. That is much cheaper than a new status.
     pub fn is_outdated(&self, node: &Node) -> bool {
-        let (raft, Counters { snapshots_installed, truncated, .. }) =
-            (node.replica().raft(), node.counters());
+        let raft = node.raft();
+        let noted = |count: Counters| {
+            [count.snapshots_taken, count.snapshots_installed, count.snapshots_failed, count.truncated]
+        };
         (self.term, self.role, self.leader) != (raft.term(), Role::of(raft), raft.leader())
-            || (self.counters.snapshots_installed, self.counters.truncated)
-                != (snapshots_installed, truncated)
+            || noted(self.counters) != noted(node.counters())
+            || self.is_removed != raft.is_removed()
             || self.membership != *raft.membership()
     }
 
@@ -107,6 +114,15 @@ impl Status {
         if self.membership != after.membership {
             let (members, since) = (after.membership.clone(), Some(after.membership_at.0));
             changes.push(EventKind::Members { members, since });
+        }
+        if after.is_removed && !self.is_removed {
+            changes.push(EventKind::Removed);
+        }
+        if self.counters.snapshots_taken != after.counters.snapshots_taken {
+            changes.push(EventKind::Snapshot { through: after.base.0 });
+        }
+        if self.counters.snapshots_failed != after.counters.snapshots_failed {
+            changes.push(EventKind::SnapshotFailed);
         }
         if self.counters.snapshots_installed != after.counters.snapshots_installed {
             changes.push(EventKind::Restored { through: Some(after.base.0) });

@@ -54,10 +54,11 @@ kinds! {
     AppendEntries Body::AppendEntries { .. }, "append_entries"
     AppendAccepted Body::AppendReply { answer: raftlab_core::AppendResult::Accepted { .. }, .. }, "append_accepted"
     AppendRejected Body::AppendReply { answer: raftlab_core::AppendResult::Rejected { .. }, .. }, "append_rejected"
-    InstallSnapshot Body::InstallSnapshot { .. }, "install_snapshot"
+    InstallSnapshot Body::InstallSnapshot(_), "install_snapshot"
     SnapshotReply Body::SnapshotReply { .. }, "snapshot_reply"
     TimeoutNow Body::TimeoutNow, "timeout_now"
     NewerTerm Body::NewerTerm, "newer_term"
+    Removed Body::Removed { .. }, "removed"
 }
 
 /// Counters of datagrams, shared by all threads.

@@ -1,4 +1,4 @@
-//! Write-ahead log: stores a server's term, vote, log entries and snapshots on disk.
+//! Write-ahead log: stores a server's term, vote and log entries on disk, and which snapshot they follow.
 //!
 //! Each [`write`](Wal::write) appends one record, with a batch of the core's writes, and syncs it. Messages that depend
 //! on these writes may be sent only after it has returned.
@@ -13,10 +13,12 @@
 //! | `spare.tmp` | free space, prepared to become the next segment |
 //! | `*.tmp` | file that is still being written; the next start removes it |
 //!
-//! When a segment is full, the next one begins. A snapshot begins a new log, with a **checkpoint**: a segment
-//! that contains the term, the vote and all entries after the snapshot, and so needs no earlier segment.
+//! When a segment is full, the next one begins. A snapshot begins a new log, with a **checkpoint**: a segment that
+//! contains the term, the vote, and the snapshot's length and checksum. If only a few entries follow the snapshot, it
+//! contains these too, and needs no earlier segment. Many entries stay in their segments, which the checkpoint names.
 //!
-//! The modules `segment`, `frame` and `snapshot` describe the file formats.
+//! The modules `segment` and `frame` describe the file formats. Snapshot files are written by
+//! [`snapshots`](crate::snapshots), before the log hears of them.
 //!
 //! # Crashes while writing
 //!
@@ -73,20 +75,17 @@ mod frame;
 mod inspect;
 mod recover;
 mod segment;
-mod snapshot;
 mod spare;
 
-use raftlab_core::{Durable, LogId, Snapshot, Write};
+use raftlab_core::{Durable, Entry, LogId, Write};
 
 pub use self::damage::Damage;
 pub use self::error::{Identity, OpenError, Recovery, Torn, WriteError};
 pub use self::inspect::{Inspected, inspect};
 pub use self::recover::Record;
-use self::recover::{Last, Recovered};
-pub use self::segment::segment_number;
-use self::segment::{
-    HEADER_BYTES, Header, UNFINISHED, marker_name, marker_number, segment_name, snapshot_name,
-};
+use self::recover::{Last, Recovered, Starts};
+use self::segment::{HEADER_BYTES, Header, UNFINISHED, marker_name, marker_number, segment_name};
+pub use self::segment::{segment_number, snapshot_index, snapshot_name};
 use self::spare::Spare;
 use crate::amnesia::KnownWrites;
 use crate::disk::{Disk, File};
@@ -98,8 +97,13 @@ pub const SEGMENT_BYTES: u64 = 32 << 20;
 /// the server waits while this space is filled.
 const ROOM_BYTES: u64 = 1 << 20;
 
+/// A checkpoint copies the entries after its snapshot if they fit this many times into a segment.
+const COPIED_SHARE: u64 = 32;
+
 /// Number of bytes of free space written at once.
-const FILL_BYTES: usize = 1 << 20;
+///
+/// Linux caches a file in units as large as the writes that created it, and a later sync handles whole units.
+const FILL_BYTES: usize = 16 << 10;
 
 /// Log that is open for writing.
 #[derive(Debug)]
@@ -111,6 +115,7 @@ pub struct Wal<D: Disk> {
     durable: Durable,
     /// Ids of writes that the files contain. They go into the next checkpoint, too.
     known: KnownWrites,
+    starts: Starts,
     header: Header,
     file: D::File,
     /// Offset of the next record.
@@ -123,6 +128,8 @@ pub struct Wal<D: Disk> {
     spare: Option<Spare<D::File>>,
     /// True if the disk was too full for a spare segment. The next attempt follows after a snapshot has freed space.
     is_disk_full: bool,
+    /// Segments that the last checkpoint has made unnecessary, and that are not removed yet.
+    obsolete: Vec<String>,
     failed: Option<WriteError>,
 }
 
@@ -144,16 +151,17 @@ impl<D: Disk> Wal<D> {
     ///
     /// Returns an error in the cases that the table in [`wal`](crate::wal) lists.
     pub fn open(disk: D, identity: Identity, segment_bytes: u64) -> Result<Opened<D>, OpenError> {
-        let Recovered { durable, known, last, leftovers, report: recovery } =
+        let Recovered { durable, known, starts, last, leftovers, report: recovery, .. } =
             recover::recover(&disk, identity, &mut |_| {})?;
         let (unfinished, covered): (Vec<_>, Vec<_>) =
             leftovers.into_iter().partition(|name| name.ends_with(UNFINISHED));
         remove(&disk, &unfinished)?;
         let room = ROOM_BYTES.min(segment_bytes);
-        let (header, bytes) = match &last {
-            Some(Last { header, payloads }) => new_segment(header, payloads, |used| used + room),
-            None => checkpoint_segment(identity, 1, (&durable, &known), |used| used + room),
-        };
+        let Last { header, payloads } = last.unwrap_or_else(|| Last {
+            header: checkpoint_header(identity, 1, LogId::ZERO, 1),
+            payloads: vec![encode(Vec::new(), &recover::checkpoint(&durable, true), &known)],
+        });
+        let (header, bytes) = new_segment(&header, &payloads, |used| used + room);
         let name = segment_name(header.number);
         write_file(&disk, &name, &bytes, header.len)?;
         mark_newest(&disk, header.number)?;
@@ -166,6 +174,7 @@ impl<D: Disk> Wal<D> {
             segment_bytes,
             durable: durable.clone(),
             known,
+            starts,
             at: header.initial_end,
             header,
             file,
@@ -173,6 +182,7 @@ impl<D: Disk> Wal<D> {
             frame: Vec::new(),
             spare: None,
             is_disk_full: false,
+            obsolete: Vec::new(),
             failed: None,
         };
         Ok(Opened { wal, durable, recovery })
@@ -227,6 +237,9 @@ impl<D: Disk> Wal<D> {
     }
 
     fn prepare_some(&mut self) -> std::io::Result<bool> {
+        if let Some(name) = self.obsolete.pop() {
+            return self.disk.remove(&name).map(|()| true);
+        }
         if self.is_disk_full {
             return Ok(false);
         }
@@ -265,13 +278,10 @@ impl<D: Disk> Wal<D> {
         self.identity
     }
 
-    /// Writes each snapshot to a file, followed by a checkpoint, and all writes between two snapshots as one record.
+    /// Writes a checkpoint for each snapshot, and all writes between two snapshots as one record.
     fn write_all(&mut self, mut writes: &[Write], known: &KnownWrites) -> Result<(), WriteError> {
         while let Some(at) = writes.iter().position(|write| matches!(write, Write::Snapshot(_))) {
             self.append(&writes[..at], &KnownWrites::default())?;
-            if let Write::Snapshot(snapshot) = &writes[at] {
-                write_snapshot(&self.disk, self.identity, snapshot)?;
-            }
             self.durable.apply(&writes[at]);
             writes = &writes[at + 1..];
             if writes.is_empty() {
@@ -298,6 +308,7 @@ impl<D: Disk> Wal<D> {
         if self.at + len > self.header.len {
             self.next_segment(len)?;
         }
+        self.starts.note(self.header.number, writes);
         self.frame.clear();
         frame::append(&mut self.frame, &self.payload, self.header.seed(), self.at);
         let operation = || format!("writing to {} at byte {}", segment_name(self.header.number), self.at);
@@ -319,18 +330,29 @@ impl<D: Disk> Wal<D> {
         self.continue_in(header, &bytes)
     }
 
-    /// Creates a checkpoint, and removes all files before it.
+    /// Creates a checkpoint, and removes the segments that it does not need.
     fn checkpoint(&mut self) -> Result<(), WriteError> {
-        let number = self.header.number + 1;
+        let (number, log) = (self.header.number + 1, &self.durable.log);
         let (previous, written) = (self.header.clone(), self.at);
-        let (header, bytes) =
-            checkpoint_segment(self.identity, number, (&self.durable, &self.known), |used| {
-                self.segment_len(used)
-            });
+        let is_short =
+            log.entries().iter().map(Entry::size).sum::<u64>() <= self.segment_bytes / COPIED_SHARE;
+        let entries_from =
+            self.starts.segment_after(log.base().index).filter(|_| !is_short).unwrap_or(number);
+        let writes = recover::checkpoint(&self.durable, entries_from == number);
+        let header = checkpoint_header(self.identity, number, log.base(), entries_from);
+        let payload = encode(Vec::new(), &writes, &self.known);
+        let (header, bytes) = new_segment(&header, &[payload], |used| self.segment_len(used));
         self.continue_in(header, &bytes)?;
-        self.recycle(&previous, written)?;
+        self.starts.forget_before(entries_from);
+        self.starts.note(number, &writes);
+        if entries_from == number {
+            self.recycle(&previous, written)?;
+        }
         let mut names = self.disk.names().map_err(WriteError::of("listing the directory"))?;
-        names.retain(|name| is_obsolete(name, number, &self.durable));
+        names.retain(|name| segment_number(name).is_some_and(|old| old < entries_from));
+        // Removing several large files would delay the batch. They wait for `prepare`, but only until the next checkpoint.
+        let may_wait = self.obsolete.is_empty() && !self.is_disk_full && self.segment_bytes > ROOM_BYTES;
+        self.obsolete = if may_wait { std::mem::take(&mut names) } else { Vec::new() };
         remove(&self.disk, &names)?;
         self.is_disk_full = false;
         Ok(())
@@ -385,12 +407,6 @@ pub fn is_new(disk: &impl Disk) -> std::io::Result<bool> {
     Ok(disk.names()?.iter().all(|name| name.ends_with(UNFINISHED)))
 }
 
-/// Returns whether a log that begins with the segment `first` and contains `durable` no longer needs this file.
-fn is_obsolete(name: &str, first: u64, durable: &Durable) -> bool {
-    let is_kept = durable.snapshot.as_ref().is_some_and(|kept| snapshot_name(kept.last) == name);
-    segment_number(name).is_some_and(|number| number < first) || name.starts_with("snapshot-") && !is_kept
-}
-
 /// Appends the payload of a record to `bytes`.
 fn encode(bytes: Vec<u8>, writes: &[Write], known: &KnownWrites) -> Vec<u8> {
     postcard::to_extend(&(writes, known), bytes).expect("writes can be encoded")
@@ -410,16 +426,9 @@ fn new_segment(header: &Header, payloads: &[Vec<u8>], len: impl Fn(u64) -> u64) 
     (header, bytes)
 }
 
-/// Encodes a checkpoint: a segment that needs no earlier one.
-fn checkpoint_segment(
-    identity: Identity,
-    number: u64,
-    (durable, known): (&Durable, &KnownWrites),
-    len: impl Fn(u64) -> u64,
-) -> (Header, Vec<u8>) {
-    let snapshot = durable.log.base();
-    let header = Header { identity, number, len: 0, initial_end: 0, is_checkpoint: true, snapshot };
-    new_segment(&header, &[encode(Vec::new(), &recover::checkpoint(durable), known)], len)
+/// Returns the header of a checkpoint, without its lengths.
+fn checkpoint_header(identity: Identity, number: u64, snapshot: LogId, entries_from: u64) -> Header {
+    Header { identity, number, len: 0, initial_end: 0, is_checkpoint: true, snapshot, entries_from }
 }
 
 /// Records that a segment exists, so that recovery notices its loss. The segment's name must already be durable, and
@@ -435,11 +444,6 @@ fn mark_newest<D: Disk>(disk: &D, number: u64) -> Result<(), WriteError> {
         disk.sync()
     })();
     marked.map_err(WriteError::of(format!("writing {name}")))
-}
-
-fn write_snapshot<D: Disk>(disk: &D, identity: Identity, snapshot: &Snapshot) -> Result<(), WriteError> {
-    let bytes = snapshot::encode(identity, snapshot);
-    write_file(disk, &snapshot_name(snapshot.last), &bytes, bytes.len() as u64)
 }
 
 /// Writes a file with these bytes, and free space up to `len`, under a temporary name, syncs it, and renames it. When it

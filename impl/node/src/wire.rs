@@ -10,15 +10,10 @@
 //! | 8 | 16 | cluster |
 //! | 24 | 8 | sender |
 //! | 32 | 8 | receiver |
-//! | 40 | 8 | incarnation of the sender |
-//! | 48 | 8 | incarnation of the receiver, if the sender knows it; otherwise 0 |
-//! | 56 | 8 | sequence number: counted from 1 by the sender, for each receiver |
-//! | 64 | 12 | timestamps ([`Stamps`]) |
-//! | 76 | 48 | three ids of synced writes ([`Claims`]) |
-//! | 124 | | message in postcard; empty in a greeting |
+//! | 40 | | in postcard: the incarnation of the sender, the [`Header`], and the message unless it is a greeting |
 //! | end | 16 | authentication tag: first half of the BLAKE3 hash of all bytes before it, with the cluster's key |
 //!
-//! All integers are little-endian. The first 40 bytes are the same in every version, so that a server can log which
+//! Integers before offset 40 are little-endian. The first 40 bytes are the same in every version, so that a server can log which
 //! version a peer uses. Each dropped datagram is counted by reason ([`Dropped`]). For Raft it is a lost message.
 //!
 //! # Replay protection
@@ -35,33 +30,31 @@
 //! with a greeting to any datagram that does not name its current incarnation.
 //!
 //! A replayed greeting has no effect, because the highest incarnation wins. Replays cannot amplify traffic either: only
-//! a datagram that arrives for the first time gets a reply, and no datagram is shorter than a greeting.
+//! a datagram that arrives for the first time gets a reply, and the reply is a greeting.
 //!
 //! # Size limits
 //!
-//! If an AppendEntries message is too long, the last entries are left out. The follower's reply makes the leader send
-//! the rest (§5.3).
-//!
-//! A single entry always fits if its command is no longer than [`Limits::command_bytes_max`]. Code that accepts
-//! commands from clients must check this.
+//! The core fills a message up to the [limits] for the path's MTU. A single larger entry is sent as one datagram all the
+//! same, in fragments or [`Pieces`]: if one of them is lost, all are. No command may be longer than
+//! [`COMMAND_BYTES_MAX`]. Code that accepts commands from clients must check this.
 
 mod arrivals;
-mod coalesce;
-mod in_flight;
 mod key;
+mod pieces;
 mod round_trip;
 
-use raftlab_core::{Body, Entry, Membership, Message, NodeId, Payload};
+use postcard::ser_flavors::Size;
+use raftlab_core::{Limits, Message, NodeId};
+use serde::{Deserialize, Serialize};
 
 pub use self::arrivals::{Arrival, Arrivals, WINDOW};
-pub use self::coalesce::coalesce;
-pub use self::in_flight::InFlight;
 pub use self::key::{Key, KeyError};
+pub use self::pieces::{Pieces, split};
 pub use self::round_trip::{RoundTrip, Stamps};
-use crate::amnesia::{Claims, WriteId};
+use crate::amnesia::Claims;
 
 /// Version of the wire format.
-pub const VERSION: u8 = 4;
+pub const VERSION: u8 = 5;
 
 /// Maximum length of a UDP datagram's payload over IPv4.
 pub const DATAGRAM_BYTES_MAX: usize = 65_507;
@@ -69,11 +62,12 @@ pub const DATAGRAM_BYTES_MAX: usize = 65_507;
 const MAGIC: &[u8; 4] = b"raft";
 /// Length of the first part of the header, which is the same in every version.
 const COMMON_BYTES: usize = 40;
-const HEADER_BYTES: usize = 124;
+/// Upper limit for the length of the whole header. It is usually below 100.
+const HEADER_BYTES_MAX: usize = 145;
 const TAG_BYTES: usize = 16;
 
 /// Maximum overhead of an AppendEntries or `InstallSnapshot` datagram: all bytes but entries, server ids and chunk.
-const FRAME_BYTES_MAX: usize = HEADER_BYTES + TAG_BYTES + 72;
+const FRAME_BYTES_MAX: usize = HEADER_BYTES_MAX + TAG_BYTES + 72;
 
 /// Upper limit for the encoded length of an entry without its command or configuration.
 const ENTRY_BYTES_MAX: usize = 32;
@@ -84,11 +78,17 @@ const SERVER_BYTES_MAX: usize = 10;
 /// Maximum number of servers in a cluster.
 pub const SERVERS_MAX: usize = 100;
 
-/// Size limits that follow from the maximum length of a datagram.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Limits {
-    datagram_bytes_max: usize,
-}
+/// Maximum length of a command: one entry must fit into a datagram.
+pub const COMMAND_BYTES_MAX: usize = DATAGRAM_BYTES_MAX - FRAME_BYTES_MAX - ENTRY_BYTES_MAX;
+
+/// MTU of Ethernet, in bytes.
+pub const ETHERNET_MTU: u16 = 1500;
+
+/// Lowest MTU, in bytes: that of IPv4 (RFC 791).
+pub const MTU_MIN: u16 = 576;
+
+/// Length of the headers of IPv6 and UDP. Those of IPv4 are shorter.
+const PACKET_HEADER_BYTES: usize = 48;
 
 /// Encoder and decoder for the datagrams of one server.
 #[derive(Debug)]
@@ -97,11 +97,10 @@ pub struct Codec {
     own: NodeId,
     incarnation: u64,
     key: Key,
-    limits: Limits,
 }
 
 /// Header fields that change from one datagram to the next.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Header {
     /// Incarnation of the receiver, if the sender knows it; otherwise 0.
     pub receiver_incarnation: u64,
@@ -154,72 +153,30 @@ pub enum Dropped {
     LostData,
 }
 
-impl Default for Limits {
-    fn default() -> Limits {
-        Limits { datagram_bytes_max: DATAGRAM_BYTES_MAX }
-    }
+/// Returns the ID of the cluster with this token.
+pub fn cluster_id(token: &str) -> u128 {
+    let hash = *blake3::hash(token.as_bytes()).as_bytes();
+    u128::from_le_bytes(std::array::from_fn(|at| hash[at]))
 }
 
-impl Limits {
-    /// Creates limits for datagrams of at most this length.
-    ///
-    /// Returns `None` if UDP cannot carry such datagrams, or if they are too short: a command of 100 bytes and a
-    /// snapshot chunk with the names of all servers must fit.
-    pub fn new(datagram_bytes_max: usize) -> Option<Limits> {
-        let least = FRAME_BYTES_MAX + SERVERS_MAX * SERVER_BYTES_MAX + 100;
-        let fits = (least..=DATAGRAM_BYTES_MAX).contains(&datagram_bytes_max);
-        fits.then_some(Limits { datagram_bytes_max })
-    }
-
-    /// Returns the maximum length of a command that fits into a datagram.
-    pub fn command_bytes_max(self) -> usize {
-        self.datagram_bytes_max - FRAME_BYTES_MAX - ENTRY_BYTES_MAX
-    }
-
-    /// Returns the maximum length of a snapshot chunk, for
-    /// [`Config::with_max_chunk`](raftlab_core::Config::with_max_chunk).
-    pub fn chunk_bytes_max(self) -> usize {
-        self.datagram_bytes_max - FRAME_BYTES_MAX - SERVERS_MAX * SERVER_BYTES_MAX
-    }
-
-    /// Removes the last entries of an AppendEntries message if not all of them fit into a datagram. The first one
-    /// always stays.
-    fn trim(self, message: &mut Message) {
-        let Body::AppendEntries { entries, .. } = &mut message.body else { return };
-        let mut left = self.datagram_bytes_max - FRAME_BYTES_MAX;
-        let fit = entries.iter().take_while(|entry| {
-            let rest = left.checked_sub(entry_bytes_max(entry));
-            left = rest.unwrap_or(0);
-            rest.is_some()
-        });
-        let fit = fit.count().max(1);
-        entries.truncate(fit);
-    }
+/// Returns the core's limits for a path on which a packet has at most `mtu` bytes.
+pub fn limits(mtu: u16) -> Limits {
+    let bytes = usize::from(mtu.max(MTU_MIN)) - PACKET_HEADER_BYTES - FRAME_BYTES_MAX;
+    // A chunk also names the members. Only the longest datagram has no room for more than a few dozen.
+    let members = (bytes / 16).min(SERVERS_MAX * SERVER_BYTES_MAX);
+    Limits { message_bytes: bytes as u64, chunk_bytes: (bytes - members) as u64, ..Limits::default() }
 }
 
-/// Returns an upper limit for the encoded length of an entry.
-fn entry_bytes_max(entry: &Entry) -> usize {
-    let payload = match &entry.payload {
-        Payload::Noop => 0,
-        Payload::Command(command) => command.0.len(),
-        Payload::Membership(membership) => servers_bytes_max(membership),
-    };
-    ENTRY_BYTES_MAX + payload
-}
-
-fn servers_bytes_max(membership: &Membership) -> usize {
-    membership.servers().count() * SERVER_BYTES_MAX
+/// Returns the length of the datagram that carries a message, in bytes.
+pub fn length(incarnation: u64, header: &Header, message: &Message) -> usize {
+    let counted = postcard::serialize_with_flavor(&(incarnation, header, message), Size::default());
+    COMMON_BYTES + counted.unwrap_or(0) + TAG_BYTES
 }
 
 impl Codec {
     /// Creates a codec for the server `own`. The incarnation must be higher than in all earlier starts.
-    pub fn new(cluster: u128, own: NodeId, incarnation: u64, key: Key, limits: Limits) -> Codec {
-        Codec { cluster, own, incarnation, key, limits }
-    }
-
-    /// Returns the size limits.
-    pub fn limits(&self) -> Limits {
-        self.limits
+    pub fn new(cluster: u128, own: NodeId, incarnation: u64, key: Key) -> Codec {
+        Codec { cluster, own, incarnation, key }
     }
 
     /// Returns the name of this server.
@@ -240,36 +197,27 @@ impl Codec {
 
     /// Replaces `bytes` with a datagram that carries `message`, or with a greeting if there is none.
     ///
-    /// If not all entries fit, the last ones are left out. Returns `None` if the datagram is still too long. This
-    /// cannot happen to a message within the [`Limits`].
+    /// Returns `None` if the datagram is too long. This cannot happen to a message within the [limits].
     pub fn encode(
         &self,
         to: NodeId,
         header: Header,
-        message: Option<Message>,
+        message: Option<&Message>,
         bytes: &mut Vec<u8>,
     ) -> Option<()> {
         bytes.clear();
         bytes.extend_from_slice(MAGIC);
         bytes.extend_from_slice(&[VERSION, 0, 0, 0]);
         bytes.extend_from_slice(&self.cluster.to_le_bytes());
-        let Header { receiver_incarnation, sequence, stamps, claims } = header;
-        for word in [self.own.0, to.0, self.incarnation, receiver_incarnation, sequence] {
+        for word in [self.own.0, to.0] {
             bytes.extend_from_slice(&word.to_le_bytes());
         }
-        for word in [stamps.sent, stamps.echo, stamps.held] {
-            bytes.extend_from_slice(&word.to_le_bytes());
-        }
-        for WriteId { incarnation, number } in [claims.last, claims.earlier, claims.of_receiver] {
-            bytes.extend_from_slice(&incarnation.to_le_bytes());
-            bytes.extend_from_slice(&number.to_le_bytes());
-        }
-        if let Some(mut message) = message {
-            self.limits.trim(&mut message);
-            *bytes = postcard::to_extend(&message, std::mem::take(bytes)).ok()?;
+        *bytes = postcard::to_extend(&(self.incarnation, header), std::mem::take(bytes)).ok()?;
+        if let Some(message) = message {
+            *bytes = postcard::to_extend(message, std::mem::take(bytes)).ok()?;
         }
         bytes.extend_from_slice(&self.key.tag(bytes));
-        (bytes.len() <= self.limits.datagram_bytes_max).then_some(())
+        (bytes.len() <= DATAGRAM_BYTES_MAX).then_some(())
     }
 
     /// Decodes and checks a datagram. No input causes a panic, or uses more memory than a small multiple of its length.
@@ -287,23 +235,18 @@ impl Codec {
         check(bytes[8..24] == self.cluster.to_le_bytes(), Dropped::OtherCluster)?;
         check(u64_at(32) == self.own.0, Dropped::OtherReceiver)?;
         check(bytes[4] == VERSION, Dropped::OtherVersion)?;
-        check(bytes.len() >= HEADER_BYTES + TAG_BYTES, Dropped::Short)?;
+        check(bytes.len() >= COMMON_BYTES + TAG_BYTES, Dropped::Short)?;
         let (sealed, tag) = bytes.split_at(bytes.len() - TAG_BYTES);
         check(self.key.is_tag(sealed, tag), Dropped::WrongSeal)?;
         let from = NodeId(u64_at(24));
         check(from != self.own, Dropped::OwnName)?;
-        let message = match &sealed[HEADER_BYTES..] {
-            [] => None,
-            body => match postcard::take_from_bytes(body) {
-                Ok((message, [])) => Some(message),
-                _ => return Err(Dropped::Malformed),
-            },
+        let ((incarnation, header), body) =
+            postcard::take_from_bytes(&sealed[COMMON_BYTES..]).map_err(|_| Dropped::Malformed)?;
+        let message = match postcard::take_from_bytes(body) {
+            _ if body.is_empty() => None,
+            Ok((message, [])) => Some(message),
+            _ => return Err(Dropped::Malformed),
         };
-        let u32_at = |at: usize| u32::from_le_bytes(bytes[at..at + 4].try_into().unwrap_or_default());
-        let stamps = Stamps { sent: u32_at(64), echo: u32_at(68), held: u32_at(72) };
-        let write_at = |at: usize| WriteId { incarnation: u64_at(at), number: u64_at(at + 8) };
-        let claims = Claims { last: write_at(76), earlier: write_at(92), of_receiver: write_at(108) };
-        let header = Header { receiver_incarnation: u64_at(48), sequence: u64_at(56), stamps, claims };
-        Ok(Received { from, incarnation: u64_at(40), header, message })
+        Ok(Received { from, incarnation, header, message })
     }
 }

@@ -6,13 +6,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use raftlab_core::{
-    Body, Change, Command, Config, Durable, Features, Index, Input, Lease, LogId, Message, NodeId, Part,
-    Raft, ReadId, ReadMode, Round, Span, Term, Time, Timer, Voters,
+    Body, Change, Command, Config, DiskIo, Durable, Features, Index, Input, Lease, Limits, LogId, Message,
+    NodeId, Part, Raft, ReadId, ReadMode, Round, Span, Term, Time, Timer, Voters,
 };
 use raftlab_node::journal::{
     self, CoreConfig, Journal, Kind, ReadError, Reader, Record, Recorder, StepDigest,
 };
-use raftlab_node::replica::{DiskIo, Observer, Replica};
+use raftlab_node::kv::Store;
+use raftlab_node::node::{Node, NodeInput, Observer};
+use raftlab_node::protocol::Protocol;
 use raftlab_node::wal::Identity;
 
 const N1: NodeId = NodeId(1);
@@ -33,7 +35,11 @@ fn create(dir: &Path) -> (Journal, Recorder) {
 fn config() -> Config {
     let lease = Lease { promise: Span(100), drift: Span(10) };
     let features = Features { check_quorum: true, reads: ReadMode::Lease(lease), ..Features::default() };
-    Config::new(N1, Voters::new([N1, NodeId(2)]), 5).unwrap().with(features).with_max_chunk(77).unwrap()
+    Config::new(N1, Voters::new([N1, NodeId(2)]))
+        .unwrap()
+        .with(features)
+        .with_limits(Limits { chunk_bytes: 77, ..Limits::default() })
+        .unwrap()
 }
 
 fn records(path: &Path) -> Vec<Record> {
@@ -53,7 +59,7 @@ fn inputs() -> Vec<Input> {
         message(Body::AppendReply { answer, round, promise: Span(100) }),
         Input::Propose(Command::new(b"\x00\xffvalue")),
         Input::Read(ReadId(7)),
-        Input::Compact { through: Index(1), state: vec![1, 2, 3].into() },
+        Input::Compact { through: Index(1), length: 9, reference: vec![1, 2, 3].into() },
         Input::Reconfigure(Change::AddLearner(NodeId(3))),
         Input::Transfer(NodeId(2)),
         message(Body::AppendEntries {
@@ -65,12 +71,13 @@ fn inputs() -> Vec<Input> {
     ]
 }
 
-/// Drives a replica with a disk that writes at once. Returns all steps, computed by a second core.
+/// Drives a node with a disk that writes at once. Returns all steps, computed by a second core.
 fn drive(observer: Option<Box<dyn Observer>>) -> Vec<(Time, Input, StepDigest)> {
-    let (mut replica, _) = Replica::recover(config(), Durable::default(), DiskIo::Parallel, observer);
+    let settings = Protocol::default().settings(0).unwrap();
+    let mut node = Node::recover(config(), Durable::default(), Store::default(), settings, Time(0), observer);
     let (mut second_core, _) = Raft::recover(config(), Durable::default());
     let mut steps = Vec::new();
-    let mut note = |now, input: Input| {
+    let mut expect = |now, input: Input| {
         let effects = second_core.step(now, input.clone());
         let outcome = StepDigest::of(&second_core, &effects, &mut Vec::new());
         steps.push((now, input, outcome));
@@ -78,13 +85,13 @@ fn drive(observer: Option<Box<dyn Observer>>) -> Vec<(Time, Input, StepDigest)> 
     };
     for (number, input) in (0u64..).zip(inputs()) {
         let now = Time(10 * number);
-        let persisted = note(now, input.clone());
-        drop(replica.step(now, input));
-        while let Some(batch) = replica.batch() {
-            drop(replica.finish(now, batch.write(|_| Ok::<(), ()>(())).unwrap()));
+        let persisted = expect(now, input.clone());
+        node.step(now, NodeInput::Core(input));
+        while let Some(batch) = node.output().batch {
+            node.step(now, NodeInput::Core(batch.write(|_| Ok::<(), ()>(())).unwrap()));
         }
         if let Some(persisted) = persisted {
-            note(now, Input::Persisted(persisted));
+            expect(now, Input::Persisted(persisted));
         }
     }
     steps
@@ -99,8 +106,10 @@ fn inputs_and_outcomes_are_read_back() {
     journal.close().unwrap();
     let records = records(&dir.join("n1-1.journal"));
     let Record::CoreStart(start) = &records[0] else { panic!("{:?}", records[0]) };
-    let expected_config =
-        CoreConfig { initial_voters: Voters::new([N1, NodeId(2)]), ..CoreConfig::of(&config()) };
+    let expected_config = CoreConfig {
+        initial_voters: Voters::new([N1, NodeId(2)]),
+        ..CoreConfig::of(&config(), DiskIo::Parallel)
+    };
     assert_eq!(
         (&start.config, &start.durable, start.real_time),
         (&expected_config, &Durable::default(), 100)
@@ -112,9 +121,9 @@ fn inputs_and_outcomes_are_read_back() {
         _ => None,
     });
     assert_eq!(read.collect::<Vec<_>>(), steps);
-    let batches = records.iter().filter(|record| **record == Record::Batch).count();
+    let outputs = records.iter().filter(|record| **record == Record::Output).count();
     let confirmed = steps.iter().filter(|(_, input, _)| matches!(input, Input::Persisted(_))).count();
-    assert!(confirmed >= 4 && batches >= confirmed, "{batches} batches, {confirmed} confirmed");
+    assert!(confirmed >= 4 && outputs >= confirmed, "{outputs} outputs, {confirmed} confirmed");
 }
 
 #[test]
@@ -155,7 +164,7 @@ fn records_reach_the_file_when_it_is_flushed() {
     assert!(records(&path).is_empty(), "only a header");
     journal.flush().unwrap();
     let flushed = records(&path);
-    assert!(flushed.len() > 10 && matches!(flushed.last(), Some(Record::Step(..) | Record::Batch)));
+    assert!(flushed.len() > 10 && matches!(flushed.last(), Some(Record::Step(..) | Record::Output)));
     journal.flush().unwrap();
     assert_eq!(records(&path), flushed, "each record is written once");
     drop(journal);
@@ -166,14 +175,14 @@ fn records_reach_the_file_when_it_is_flushed() {
 fn the_last_record_is_the_input_in_which_the_core_panicked() {
     let dir = empty_dir("unfinished");
     let (journal, mut recorder) = create(&dir);
-    recorder.before_recovery(&config(), &Durable::default());
+    recorder.before_recovery(&config(), DiskIo::Parallel, &Durable::default());
     let (raft, effects) = Raft::recover(config(), Durable::default());
     recorder.after_step(&raft, &effects);
-    recorder.before_step(Time(5), &Input::Timeout(Timer::Retry));
+    recorder.before_step(Time(5), &Input::Timeout(Timer::Heartbeat));
     drop(journal);
     let records = records(&dir.join("n1-1.journal"));
     let Some(Record::Unfinished(step)) = records.last() else { panic!("{records:?}") };
-    assert_eq!((step.now, &step.input, records.len()), (Time(5), &Input::Timeout(Timer::Retry), 2));
+    assert_eq!((step.now, &step.input, records.len()), (Time(5), &Input::Timeout(Timer::Heartbeat), 2));
 }
 
 #[test]
@@ -202,7 +211,7 @@ fn journals_share_one_monotonic_clock() {
     let times = (0..2).map(|_| {
         let (journal, mut recorder) = Journal::create(&dir, IDENTITY).unwrap();
         let (raft, effects) = Raft::recover(config(), Durable::default());
-        recorder.before_recovery(&config(), &Durable::default());
+        recorder.before_recovery(&config(), DiskIo::Parallel, &Durable::default());
         recorder.after_step(&raft, &effects);
         let path = dir.join(journal::name(N1, journal.incarnation()));
         journal.close().unwrap();

@@ -17,6 +17,10 @@ fn store() -> Store {
     Store::new(SESSIONS, Peers::default())
 }
 
+pub fn restore(bytes: &[u8]) -> Result<Store, RestoreError> {
+    Store::restore(bytes, &Store::default()).map(|(store, _)| store)
+}
+
 fn entry(index: u64, payload: Payload) -> Entry {
     Entry { id: LogId::new(Term(1), Index(index)), payload }
 }
@@ -114,7 +118,7 @@ fn a_session_keeps_only_short_values() {
             &mut store,
             &Command::Execute { request: None, operation: Operation::Delete { key: "k".into() } },
         );
-        let mut store = Store::restore(&store.snapshot()).unwrap();
+        let mut store = restore(&store.snapshot()).unwrap();
         let response = if is_kept { whole } else { Response::MismatchValueOmitted };
         assert_eq!(apply(&mut store, &fails(1)), Applied::Done { response, is_repeated: true });
     }
@@ -129,7 +133,7 @@ fn an_invalid_command_has_no_effect() {
         assert_eq!(store.apply(&entry(next, Payload::Command(command))), Applied::Invalid, "{bytes:?}");
     }
     let bytes = store.snapshot();
-    assert_eq!(Store::restore(&bytes).unwrap(), store);
+    assert_eq!(restore(&bytes).unwrap(), store);
 }
 
 #[test]
@@ -193,7 +197,7 @@ proptest! {
         let (mut store, mut restored, mut model) = (store(), None, BTreeMap::new());
         for (at, command) in commands.iter().enumerate() {
             if at == cut {
-                restored = Some(Store::restore(&store.snapshot()).unwrap());
+                restored = Some(restore(&store.snapshot()).unwrap());
             }
             let outcome = apply(&mut store, command);
             if let Some(restored) = &mut restored {
@@ -214,7 +218,7 @@ proptest! {
     }
 
     #[test]
-    fn a_damaged_snapshot_never_restores_the_same_store(commands in vec(command(), 1..20), at: prop::sample::Index, bit in 0u8..8) {
+    fn a_damaged_snapshot_is_refused(commands in vec(command(), 1..20), at: prop::sample::Index, bit in 0u8..8) {
         let mut store = store();
         for command in &commands {
             apply(&mut store, command);
@@ -223,9 +227,9 @@ proptest! {
         let at = at.index(bytes.len());
         let mut flipped = bytes.clone();
         flipped[at] ^= 1 << bit;
-        prop_assert_ne!(Store::restore(&flipped), Ok(store));
-        prop_assert!(Store::restore(&bytes[..at]).is_err());
-        prop_assert_eq!(Store::restore(&[&bytes[..], &[0]].concat()), Err(RestoreError::Malformed));
+        prop_assert!(restore(&flipped).is_err());
+        prop_assert!(restore(&bytes[..at]).is_err());
+        prop_assert!(matches!(restore(&[&bytes[..], &[0]].concat()), Err(RestoreError::Malformed)));
     }
 }
 
@@ -233,7 +237,7 @@ proptest! {
 fn an_unknown_snapshot_format_is_reported() {
     let mut bytes = store().snapshot();
     bytes[0] = 9;
-    let error = Store::restore(&bytes).unwrap_err();
+    let error = restore(&bytes).unwrap_err();
     wording(error);
 }
 
@@ -245,7 +249,7 @@ fn half_of_a_membership_change_leaves_no_trace() {
     let after = |first: Payload, second: Payload| {
         let mut store = store();
         store.apply(&entry(1, first));
-        let mut store = Store::restore(&store.snapshot()).unwrap();
+        let mut store = restore(&store.snapshot()).unwrap();
         store.apply(&entry(2, second));
         store
     };
@@ -271,6 +275,6 @@ fn snapshot_format_is_stable() {
     apply(&mut store, &Command::Execute { request: Some(request(1, 1)), operation: put("key", "value") });
     assert_eq!(
         store.snapshot().escape_ascii().to_string(),
-        r"\x02\x01\x03\x02\x01\x01\x03\x00\x01\x01\x00\x03\x00\x01\x04\x00\x7f\x00\x00\x01\xd96\x00\x00\x00\x01\x03key\x05value\x03"
+        r"\x03\x19\x00\x00\x00\x01\x03\x02\x01\x01\x03\x00\x01\x01\x00\x03\x00\x01\x04\x00\x7f\x00\x00\x01\xd96\x00\x00\x00\x01\x0b\x00\x00\x00\x03key\x05value\x03\xe9\xc1h}"
     );
 }

@@ -5,15 +5,13 @@
 use std::collections::BTreeMap;
 
 use raftlab_core::{
-    Change, Config, Features, Message, NodeId, Request, Sequence, SessionId, Span, Time, Voters,
+    Batch, Body, Change, Compaction, Config, DiskIo, Entry, Features, Index, Input, Limits, LogId, Message,
+    NodeId, Payload, Request, Round, Sequence, SessionId, Span, Term, Time, Timing, Voters,
 };
-use raftlab_node::disk::MemoryDisk;
-use raftlab_node::kv::{Applied, Bytes, Command, Operation, Response, Store};
-use raftlab_node::node::{
-    self, Node, NodeInput, Output, Reply, RequestId, Settings, UNCOMMITTED_MAX, WAIT_MAX,
-};
-use raftlab_node::replica::{Batch, DiskIo};
-use raftlab_node::timers::Timing;
+use raftlab_node::disk::{Fault, MemoryDisk};
+use raftlab_node::kv::{Applied, Bytes, Command, Operation, Response};
+use raftlab_node::node::{self, Node, NodeInput, Reply, RequestId, Settings, UNCOMMITTED_MAX, WAIT_MAX};
+use raftlab_node::snapshots::{self, Done, Job, Snapshots};
 use raftlab_node::wal::{Identity, Wal};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
@@ -30,6 +28,7 @@ struct Server {
 struct Process {
     node: Node,
     wal: Wal<MemoryDisk>,
+    snapshots: Snapshots<MemoryDisk>,
     /// Batch that the disk is writing, and when it will be finished.
     writing: Option<(Time, Batch)>,
 }
@@ -47,6 +46,8 @@ struct World {
     check_quorum: bool,
     /// Server that is disconnected from all others.
     disconnected: Option<NodeId>,
+    /// Server whose disk is too full for a snapshot.
+    full: Option<NodeId>,
 }
 
 impl World {
@@ -67,6 +68,7 @@ impl World {
             disk_io,
             check_quorum,
             disconnected: None,
+            full: None,
         };
         (1..=4).for_each(|id| world.start(NodeId(id)));
         world
@@ -84,17 +86,20 @@ impl World {
         let opened = Wal::open(server.disk.clone(), identity, 4096).unwrap();
         let features = Features { pre_vote: true, check_quorum: self.check_quorum, ..Features::default() };
         let config = if id == NodeId(4) {
-            Config::joining(id, 8)
+            Config::joining(id)
         } else {
-            Config::new(id, Voters::new([1, 2, 3].map(NodeId)), 8)
+            Config::new(id, Voters::new([1, 2, 3].map(NodeId))).unwrap()
         };
-        let config = config.unwrap().with(features).with_max_chunk(300).unwrap();
+        let limits = Limits { message_entries: 8, chunk_bytes: 30, ..Limits::default() };
+        let config = config.with(features).with_limits(limits).unwrap();
         let timing = Timing::new(Span(10 * MS), Span(100 * MS)).unwrap();
-        let settings = Settings { timing, seed, disk_io: self.disk_io, snapshot_entries: 25 };
-        let (node, output) =
-            Node::recover(config, opened.durable, Store::default(), settings, self.now, None).unwrap();
-        self.servers.get_mut(&id).unwrap().process = Some(Process { node, wal: opened.wal, writing: None });
-        self.carry_out(id, output);
+        let settings =
+            Settings { timing, seed, disk_io: self.disk_io, compaction: Some(Compaction::Entries(25)) };
+        let store = snapshots::load(&server.disk, opened.durable.snapshot.as_deref()).unwrap();
+        let node = Node::recover(config, opened.durable, store, settings, self.now, None);
+        let snapshots = Snapshots::new(server.disk.clone());
+        server.process = Some(Process { node, wal: opened.wal, snapshots, writing: None });
+        self.carry_out(id);
     }
 
     /// Crashes a server. An unfinished write may or may not have been passed to its disk. The disk loses a random part
@@ -103,7 +108,6 @@ impl World {
         let mut bits = self.rng.next_u64();
         let server = self.servers.get_mut(&id).unwrap();
         if let Some(Process { mut wal, writing: Some((_, batch)), .. }) = server.process.take()
-            && !batch.writes().is_empty()
             && bits & 1 == 0
         {
             drop(batch.write(|writes| wal.write(writes)));
@@ -114,46 +118,59 @@ impl World {
         });
     }
 
-    fn carry_out(&mut self, id: NodeId, output: Output) {
-        for (to, message) in output.messages {
-            if self.disconnected.is_some_and(|disconnected| disconnected == id || disconnected == to) {
-                continue;
-            }
-            let (is_lost, copies) =
-                if self.is_healthy { (false, 1) } else { (self.below(10) == 0, 1 + self.below(10) / 9) };
-            for _ in 0..if is_lost { 0 } else { copies } {
-                let delay = if self.is_healthy { 500 } else { self.below(20 * MS) };
-                self.network.push((self.now.after(Span(delay)), id, to, message.clone()));
-            }
-        }
+    fn process(&mut self, id: NodeId) -> &mut Process {
+        self.servers.get_mut(&id).unwrap().process.as_mut().unwrap()
+    }
+
+    fn carry_out(&mut self, id: NodeId) {
+        let output = self.process(id).node.output();
+        output.messages.into_iter().for_each(|(to, message)| self.send(id, to, &message));
         for (request_id, reply) in output.replies {
             let before = self.replies.insert(request_id, reply);
             assert_eq!(before, None, "{request_id:?} got two replies");
         }
-        if let Some(store) = output.snapshot {
-            let (through, state) = (store.applied().index, store.snapshot().into());
-            self.step(id, NodeInput::Snapshot { through, state });
+        output.batch.into_iter().for_each(|batch| self.begin_write(id, batch));
+        for job in output.jobs {
+            // Only the job finds the disk full, not the log.
+            let is_full = self.full == Some(id) && matches!(job, Job::Take(_) | Job::Receive(..));
+            let disk = self.servers[&id].disk.clone();
+            disk.inject_fault(if is_full { 2 } else { 0 }, Fault::Full);
+            let done = self.process(id).snapshots.run(job).unwrap();
+            disk.inject_fault(0, Fault::Full);
+            match done {
+                Done::Message(to, message) => self.send(id, to, &message),
+                Done::Input(input) => self.step(id, NodeInput::Snapshot(input)),
+                Done::Nothing => {}
+            }
         }
-        self.begin_write(id);
     }
 
-    fn begin_write(&mut self, id: NodeId) {
+    fn send(&mut self, from: NodeId, to: NodeId, message: &Message) {
+        if self.disconnected.is_some_and(|disconnected| disconnected == from || disconnected == to) {
+            return;
+        }
+        let (is_lost, copies) =
+            if self.is_healthy { (false, 1) } else { (self.below(10) == 0, 1 + self.below(10) / 9) };
+        for _ in 0..if is_lost { 0 } else { copies } {
+            let delay = if self.is_healthy { 500 } else { self.below(20 * MS) };
+            self.network.push((self.now.after(Span(delay)), from, to, message.clone()));
+        }
+    }
+
+    fn begin_write(&mut self, id: NodeId, batch: Batch) {
         // With inline disk I/O, a leader whose writes take longer than its heartbeat interval is soon
         // replaced.
         let slowest = if self.disk_io == DiskIo::Inline { 5 } else { 30 };
         let duration = if self.is_healthy { MS } else { 1 + self.below(slowest * MS) };
         let done = self.now.after(Span(duration));
-        let Some(process) = &mut self.servers.get_mut(&id).unwrap().process else { return };
-        if let Some(batch) = process.node.batch() {
-            process.writing = Some((done, batch));
-        }
+        self.process(id).writing = Some((done, batch));
     }
 
     fn step(&mut self, id: NodeId, event: NodeInput) {
         let now = self.now;
         let Some(process) = &mut self.servers.get_mut(&id).unwrap().process else { return };
-        let output = process.node.step(now, event).unwrap();
-        self.carry_out(id, output);
+        process.node.step(now, event);
+        self.carry_out(id);
     }
 
     /// Executes the next event up to `until`: a message arrives, a write is finished, or a timer fires. Returns false
@@ -162,10 +179,12 @@ impl World {
         let message = (0..self.network.len()).min_by_key(|at| self.network[*at].0);
         let message_at = message.map(|at| self.network[at].0);
         let running = || self.servers.iter().filter_map(|(id, server)| Some((*id, server.process.as_ref()?)));
-        let is_free = |process: &Process| process.node.replica().accepts_input();
+        let is_free = |process: &Process| process.node.driver().accepts_input();
         let disk = running().filter_map(|(id, process)| Some((process.writing.as_ref()?.0, id))).min();
-        let timer =
-            running().filter(|(_, p)| is_free(p)).filter_map(|(id, p)| Some((p.node.next_wake()?, id))).min();
+        let timer = running()
+            .filter(|(_, p)| is_free(p))
+            .filter_map(|(id, p)| Some((p.node.driver().next_due()?, id)))
+            .min();
         let due = [message_at, disk.map(|disk| disk.0), timer.map(|timer| timer.0)];
         let Some(at) = due.into_iter().flatten().min().filter(|at| *at <= until) else {
             self.now = until;
@@ -176,18 +195,18 @@ impl World {
             (_, Some((done, id)), _) if done == at => self.disk_is_done(id),
             (Some(next), ..) if message_at == Some(at) => {
                 let (_, from, to, message) = self.network.swap_remove(next);
-                let waits = |process: &Process| !process.node.replica().accepts_input();
+                let waits = |process: &Process| !process.node.driver().accepts_input();
                 if self.servers[&to].process.as_ref().is_some_and(waits) {
                     self.network.push((self.now.after(Span(MS)), from, to, message));
                 } else {
-                    self.step(to, NodeInput::Receive { from, message });
+                    self.step(to, NodeInput::Core(Input::Receive { from, message }));
                 }
             }
             (_, _, Some((_, id))) => {
                 let now = self.now;
                 let process = self.servers.get_mut(&id).unwrap().process.as_mut().unwrap();
-                let output = process.node.wake(now).unwrap();
-                self.carry_out(id, output);
+                process.node.wake(now);
+                self.carry_out(id);
             }
             _ => {}
         }
@@ -195,13 +214,9 @@ impl World {
     }
 
     fn disk_is_done(&mut self, id: NodeId) {
-        let now = self.now;
-        let process = self.servers.get_mut(&id).unwrap().process.as_mut().unwrap();
-        let Process { node, wal, writing } = process;
-        let (_, batch) = writing.take().unwrap();
-        let written = batch.write(|writes| wal.write(writes)).unwrap();
-        let output = node.finish(now, written).unwrap();
-        self.carry_out(id, output);
+        let Process { wal, writing, .. } = self.process(id);
+        let written = writing.take().unwrap().1.write(|writes| wal.write(writes)).unwrap();
+        self.step(id, NodeInput::Core(written));
     }
 
     fn run(&mut self, span: Span) {
@@ -211,7 +226,7 @@ impl World {
 
     fn leader(&self) -> Option<NodeId> {
         let leads = |server: &Server| {
-            let raft = server.process.as_ref()?.node.replica().raft();
+            let raft = server.process.as_ref()?.node.raft();
             raft.is_leader().then(|| raft.term())
         };
         let leaders = self.servers.iter().filter_map(|(id, server)| Some((leads(server)?, *id)));
@@ -237,7 +252,7 @@ impl World {
         self.request_id += 1;
         let request_id = RequestId(self.request_id);
         let leader = self.leader()?;
-        if !self.servers[&leader].process.as_ref()?.node.replica().accepts_input() {
+        if !self.servers[&leader].process.as_ref()?.node.driver().accepts_input() {
             return None;
         }
         self.step(leader, NodeInput::Request(request_id, request));
@@ -404,4 +419,79 @@ fn a_run_is_determined_by_its_seed() {
     };
     assert_eq!(run(3), run(3));
     assert_ne!(run(3), run(4));
+}
+
+/// Writes this many keys.
+fn write_keys(world: &mut World, count: u64) {
+    for key in 0..count {
+        let operation = Operation::Put { key: key.to_string().as_str().into(), value: "value".into() };
+        world.retry(&node::Request::Execute(Command::Execute { request: None, operation }));
+    }
+}
+
+#[test]
+fn a_full_disk_costs_a_leader_only_its_snapshot() {
+    let mut world = World::new(1, DiskIo::Parallel);
+    write_keys(&mut world, 1);
+    let leader = world.leader().unwrap();
+    world.full = Some(leader);
+    write_keys(&mut world, 60);
+    let counters = world.process(leader).node.counters();
+    assert_eq!((counters.snapshots_failed, counters.snapshots_taken), (2, 0), "one attempt for 25 entries");
+    world.full = None;
+    write_keys(&mut world, 25);
+    assert_eq!((world.leader(), world.process(leader).node.counters().snapshots_taken), (Some(leader), 1));
+}
+
+#[test]
+fn a_follower_with_a_full_disk_is_behind_and_pauses_between_snapshots() {
+    let (mut world, n4) = (World::new(1, DiskIo::Parallel), NodeId(4));
+    write_keys(&mut world, 30);
+    world.full = Some(n4);
+    world.retry(&node::Request::Change(Change::AddLearner(n4)));
+    world.run(Span(5000 * MS));
+    let node = &world.process(n4).node;
+    assert!((2..=6).contains(&node.counters().snapshots_failed), "{:?}", node.counters());
+    assert!(node.is_behind() && node.raft().leader().is_some());
+    world.full = None;
+    world.run(Span(2000 * MS));
+    let node = &world.process(n4).node;
+    assert_eq!((node.counters().snapshots_installed, node.store().len(), node.is_behind()), (1, 30, false));
+}
+
+#[test]
+fn a_removed_server_is_told_and_falls_silent() {
+    for is_cut_off in [false, true] {
+        let mut world = World::new(1, DiskIo::Parallel);
+        write_keys(&mut world, 1);
+        let removed = NodeId(1 + world.leader().unwrap().0 % 3);
+        world.disconnected = is_cut_off.then_some(removed);
+        world.retry(&node::Request::Change(Change::Remove(removed)));
+        assert_eq!(world.process(removed).node.raft().is_removed(), !is_cut_off);
+        world.disconnected = None;
+        world.run(Span(500 * MS));
+        assert!(world.process(removed).node.raft().is_removed());
+        let until = world.now.after(Span(1000 * MS));
+        while world.next(until) {
+            assert!(world.network.iter().all(|(_, from, to, _)| ![*from, *to].contains(&removed)));
+        }
+    }
+}
+
+/// A follower used to count as caught up for a while whenever it had applied an old commitIndex of its leader.
+#[test]
+fn a_follower_that_catches_up_slowly_stays_behind() {
+    let mut world = World::new(1, DiskIo::Parallel);
+    let mut hear = |ms, index: u64, commit| {
+        let id = |index: u64| LogId::new(Term(index.min(1)), Index(index));
+        let entries = vec![Entry { id: id(index), payload: Payload::Noop }];
+        let body =
+            Body::AppendEntries { prev: id(index - 1), entries, commit: Index(commit), round: Round(0) };
+        world.now = Time(ms * MS);
+        let message = Message { term: Term(1), body };
+        world.step(NodeId(4), NodeInput::Core(Input::Receive { from: NodeId(1), message }));
+        world.disk_is_done(NodeId(4));
+        world.process(NodeId(4)).node.is_behind()
+    };
+    assert_eq!([hear(0, 1, 2), hear(500, 2, 4), hear(501, 3, 4), hear(502, 4, 4)], [true, true, true, false]);
 }

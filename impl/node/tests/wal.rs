@@ -7,8 +7,8 @@ use proptest::prelude::*;
 use raftlab_core::{
     Command, Durable, Entry, Index, LogId, Membership, NodeId, Payload, Snapshot, Span, Term, Voters, Write,
 };
-use raftlab_node::disk::{Directory, Disk, Fault, MemoryDisk};
-use raftlab_node::wal::{Identity, OpenError, Opened, Wal};
+use raftlab_node::disk::{Directory, Disk, Fault, File, MemoryDisk};
+use raftlab_node::wal::{Identity, OpenError, Opened, Wal, snapshot_index, snapshot_name};
 
 use crate::wording::wording;
 
@@ -45,18 +45,45 @@ fn vote(term: u64) -> Write {
     Write::Vote { term: Term(term), voted_for: Some(NodeId(1)) }
 }
 
-fn snapshot(term: u64, index: u64, bytes: usize) -> Write {
-    let voters = Voters::new([1, 2, 3].map(NodeId));
-    let state: Vec<u8> = (0..bytes).map(|at| u8::try_from(at % 240 + 7).unwrap()).collect();
+/// Returns the write of a snapshot with `bytes` bytes and a checksum.
+pub fn snapshot(term: u64, index: u64, bytes: u64) -> Write {
     Write::Snapshot(Arc::new(Snapshot {
         last: LogId::new(Term(term), Index(index)),
-        membership: Arc::new(Membership::of(voters)),
-        state: state.into(),
+        membership: Arc::new(Membership::of(Voters::new([1, 2, 3].map(NodeId)))),
+        length: bytes + 4,
+        reference: snapshot_file(bytes).last_chunk::<4>().copied().unwrap().into(),
     }))
 }
 
-/// Returns batches that cover all cases: votes, a promise, short and long entries, a truncation, snapshots, and full
-/// segments.
+fn snapshot_file(bytes: u64) -> Vec<u8> {
+    let state: Vec<u8> = (0..bytes).map(|at| u8::try_from(at % 240 + 7).unwrap()).collect();
+    [&state[..], &crc32c::crc32c(&state).to_le_bytes()].concat()
+}
+
+/// Writes a batch as a server does: the file of a snapshot comes first, and the old file is removed afterwards.
+pub fn write<D: Disk>(wal: &mut Wal<D>, batch: &[Write]) -> std::io::Result<()> {
+    for write in batch {
+        if let Write::Snapshot(snapshot) = write {
+            let mut file = wal.disk().create("new.tmp")?;
+            file.write_at(0, &snapshot_file(snapshot.length - 4))?;
+            file.sync()?;
+            wal.disk().rename("new.tmp", &snapshot_name(snapshot.last))?;
+            wal.disk().sync()?;
+        }
+    }
+    if let Err(error) = wal.write(batch) {
+        wal.write(batch).expect_err("after an error, the log must refuse all writes");
+        return Err(std::io::Error::other(error));
+    }
+    let base = wal.durable().log.base().index;
+    let mut names = wal.disk().names()?.into_iter();
+    names.try_for_each(|name| {
+        if snapshot_index(&name).is_some_and(|old| old < base) { wal.disk().remove(&name) } else { Ok(()) }
+    })
+}
+
+/// Returns batches that cover all cases: votes, a promise, short and long entries, a truncation, full segments, and
+/// checkpoints that borrow their entries, copy them, or have none.
 fn workload() -> Vec<Batch> {
     vec![
         vec![vote(1), Write::Promise(Span(7))],
@@ -69,6 +96,11 @@ fn workload() -> Vec<Batch> {
         vec![log(2, 6, &[20])],
         vec![log(2, 7, &[1200, 600])],
         vec![log(2, 9, &[1500])],
+        // Borrows across the previous checkpoint. Then borrowed entries are replaced, and borrowed again.
+        vec![snapshot(2, 5, 30)],
+        vec![log(2, 8, &[700, 10])],
+        vec![snapshot(2, 8, 30)],
+        vec![snapshot(2, 9, 30)],
         vec![log(2, 10, &[3]), snapshot(2, 11, 60), vote(3), log(3, 11, &[0])],
         vec![log(3, 12, &[5000])],
         vec![log(3, 13, &[8])],
@@ -91,7 +123,7 @@ fn written() -> (MemoryDisk, Durable) {
     let disk = MemoryDisk::default();
     let mut wal = open(&disk).unwrap().wal;
     for batch in workload() {
-        wal.write(&batch).unwrap();
+        write(&mut wal, &batch).unwrap();
     }
     (disk, states(&workload()).pop().unwrap())
 }
@@ -178,8 +210,7 @@ fn write_until_it_fails(disk: &MemoryDisk) -> usize {
     let Ok(Opened { mut wal, .. }) = open(disk) else { return 0 };
     let mut acknowledged = 0;
     for batch in workload() {
-        if wal.write(&batch).is_err() {
-            wal.write(&batch).expect_err("after an error, the log must refuse all writes");
+        if write(&mut wal, &batch).is_err() {
             return acknowledged;
         }
         acknowledged += batch.len();
@@ -220,8 +251,8 @@ fn check_after_crash(after_crash: &MemoryDisk, acknowledged: usize) {
     let possible = acknowledged..=batch_of(acknowledged);
     let at = possible.clone().find(|at| states[*at] == durable);
     let at = at.unwrap_or_else(|| panic!("expected a state after {possible:?} writes, found {durable:?}"));
-    for (write, state) in workload().into_iter().flatten().zip(&states[1..]).skip(at) {
-        wal.write(&[write]).unwrap();
+    for (next, state) in workload().into_iter().flatten().zip(&states[1..]).skip(at) {
+        write(&mut wal, &[next]).unwrap();
         assert_eq!(&Wal::open(after_crash.crash(|| true), IDENTITY, SEGMENT_BYTES).unwrap().durable, state);
         wal.prepare().unwrap();
     }
@@ -275,6 +306,55 @@ proptest! {
             let read = open(&third).unwrap().durable;
             let after = open(&third.crash(&mut sector_survives)).unwrap().durable;
             prop_assert_eq!(after, read, "{:?} at operation {}", fault, operation);
+        }
+    }
+}
+
+#[test]
+fn a_checkpoint_leaves_many_entries_in_their_segments_and_needs_these() {
+    let disk = MemoryDisk::default();
+    let mut wal = open(&disk).unwrap().wal;
+    (0..8).for_each(|after| wal.write(&[log(1, after, &[5000])]).unwrap());
+    let before = needed(&disk);
+    write(&mut wal, &[snapshot(1, 5, 10)]).unwrap();
+    let after = needed(&disk);
+    assert_eq!(after[..3], before[before.len() - 3..], "the segments of entries 6 to 8");
+    let checkpoint = disk.read(&after[3], u64::MAX).unwrap();
+    assert!(checkpoint.iter().rposition(|byte| *byte != FREE) < Some(512), "no entry was copied");
+    assert_eq!(&open(&disk.crash(|| false)).unwrap().durable, wal.durable());
+    for name in &after[..3] {
+        let damaged = open(&disk.with_changed_file(name, |bytes| bytes[1000] ^= 1));
+        assert!(matches!(damaged, Err(OpenError::Damaged { .. })), "{name}");
+    }
+}
+
+proptest! {
+    /// Entries are appended and replaced, snapshots match the log or conflict with it, and the process restarts.
+    #[test]
+    fn any_order_of_writes_and_restarts_is_recovered(
+        steps in prop::collection::vec((0u8..10, 0u64..4, prop::sample::select(&[1, 200, 2500][..])), 1..40),
+    ) {
+        let (mut disk, mut expected, mut term) = (MemoryDisk::default(), Durable::default(), 1);
+        let mut wal = open(&disk).unwrap().wal;
+        for (kind, distance, bytes) in steps {
+            let (base, last) = (expected.log.base().index.0, expected.log.last().index.0);
+            term += u64::from(matches!(kind, 4 | 8));
+            let through = base + 1 + distance;
+            let next = match kind {
+                0..=3 => log(term, last, &[bytes, bytes]),
+                4 => log(term, last.saturating_sub(distance).max(base), &[bytes]),
+                5..=7 => snapshot(expected.log.term_at(Index(through)).map_or(term, |own| own.0), through, 9),
+                8 => snapshot(term, through, 9),
+                _ => {
+                    disk = disk.process_exit();
+                    wal = open(&disk).unwrap().wal;
+                    vote(term)
+                }
+            };
+            expected.apply(&next);
+            write(&mut wal, &[next]).unwrap();
+            wal.prepare().unwrap();
+            prop_assert_eq!(&open(&disk.crash(|| distance % 2 == 0)).unwrap().durable, &expected);
         }
     }
 }
@@ -337,10 +417,10 @@ fn a_segment_that_is_no_longer_needed_becomes_the_spare_one() {
     let mut wal = open(&disk).unwrap().wal;
     let operations_of = |wal: &mut Wal<MemoryDisk>, writes: &[Write]| {
         let before = disk.operations();
-        wal.write(writes).unwrap();
+        write(wal, writes).unwrap();
         disk.operations() - before
     };
-    wal.write(&[vote(1), log(1, 0, &[100; 9])]).unwrap();
+    wal.write(&[vote(1), log(1, 0, &[90; 9])]).unwrap();
     let unprepared = operations_of(&mut wal, &[snapshot(1, 8, 10)]);
     while wal.prepare().unwrap() {}
     assert!(disk.names().unwrap().contains(&"spare.tmp".into()));
@@ -386,7 +466,7 @@ fn a_log_without_any_one_of_its_files_is_refused() {
     let disk = MemoryDisk::default();
     let mut wal = open(&disk).unwrap().wal;
     for batch in workload() {
-        wal.write(&batch).unwrap();
+        write(&mut wal, &batch).unwrap();
         for (name, keeps_unsynced) in needed(&disk).iter().flat_map(|name| [(name, true), (name, false)]) {
             let copy = disk.crash(|| keeps_unsynced);
             copy.remove(name).unwrap();
@@ -401,7 +481,7 @@ fn zeros_are_never_taken_for_the_end_of_the_log() {
     let disk = MemoryDisk::default();
     let mut wal = open(&disk).unwrap().wal;
     for batch in workload() {
-        wal.write(&batch).unwrap();
+        write(&mut wal, &batch).unwrap();
         for name in needed(&disk).iter().filter(|name| name.starts_with("log-")) {
             let used = disk.read(name, u64::MAX).unwrap().iter().rposition(|byte| *byte != FREE).unwrap();
             for from in (0..used).step_by(8) {
@@ -424,10 +504,10 @@ fn a_directory_with_other_files_is_refused() {
 fn another_format_is_refused() {
     let (disk, _) = written();
     let name = disk.names().unwrap().remove(0);
-    for format in [3, 5] {
+    for format in [4, 6] {
         let opened = open(&disk.with_changed_file(&name, |bytes| bytes[8] = format));
         assert!(
-            matches!(opened, Err(OpenError::Format { found, known: 4, .. }) if found == u32::from(format))
+            matches!(opened, Err(OpenError::Format { found, known: 5, .. }) if found == u32::from(format))
         );
     }
 }
@@ -440,7 +520,7 @@ fn a_directory_is_locked_by_one_process() {
     wording(&second);
     let mut wal = Wal::open(directory, IDENTITY, SEGMENT_BYTES).unwrap().wal;
     for batch in workload() {
-        wal.write(&batch).unwrap();
+        write(&mut wal, &batch).unwrap();
     }
     drop(wal);
     let again = Wal::open(Directory::open(&path).unwrap(), IDENTITY, SEGMENT_BYTES).unwrap();
@@ -457,17 +537,17 @@ fn log_format_is_stable() {
     let bytes = disk.read("log-0000000000000001", u64::MAX).unwrap();
     let hex = |bytes: &[u8]| format!("{:032x}", u128::from_be_bytes(bytes.try_into().unwrap()));
     let golden = [
-        "726166746c6f670a04000000b43678a1",
+        "726166746c6f670a050000009f23b87c",
         "ed5e0000000000000000000000000000",
         "01000000000000000100000000000000",
         "a010000000000000a000000000000000",
         "00000000000000000000000000000000",
-        "01000000000000000000000000000000",
+        "01000000000000000100000000000000",
         "00000000000000000000000000000000",
         "00000000000000000000000000000000",
-        "0600000093171ab8349246aa00000002",
+        "0600000093171ab8cc4f0c3400000002",
         "01000000000000000000000000000001",
-        "14000000be834887bb003efb00000002",
+        "14000000be83488743dd746500000002",
         "02000101010100020101000102010301",
         "01020300000000000000000000000001",
     ];

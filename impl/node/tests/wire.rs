@@ -7,13 +7,13 @@ use std::sync::Arc;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use raftlab_core::{
-    AppendResult, Body, Change, Command, Config, Durable, Entry, Index, Input, LogId, Membership, Message,
-    NodeId, Payload, Raft, Round, Span, Term, Time, Timer, Voters,
+    AppendResult, Body, Chunk, Command, Entry, Index, Limits, LogId, Membership, Message, NodeId, Payload,
+    Round, Span, Term, Voters,
 };
 use raftlab_node::amnesia::{Claims, WriteId};
 use raftlab_node::wire::{
-    Arrival, Arrivals, Codec, DATAGRAM_BYTES_MAX, Dropped, Header, InFlight, Key, Limits, Received,
-    RoundTrip, SERVERS_MAX, Stamps, WINDOW, coalesce,
+    Arrival, Arrivals, COMMAND_BYTES_MAX, Codec, DATAGRAM_BYTES_MAX, Dropped, Header, Key, MTU_MIN, Received,
+    RoundTrip, SERVERS_MAX, Stamps, WINDOW, length, limits,
 };
 use strum::VariantArray;
 
@@ -29,12 +29,12 @@ const KEY: [u8; 32] = [1; 32];
 const STAMP_AGE_MAX: u64 = 10_000_000;
 
 fn codec(own: NodeId, key: [u8; 32]) -> Codec {
-    Codec::new(CLUSTER, own, 77, Key::new(key), Limits::default())
+    Codec::new(CLUSTER, own, 77, Key::new(key))
 }
 
 fn encoded(from: &Codec, message: &Message) -> Vec<u8> {
     let mut bytes = vec![9; 3];
-    from.encode(N2, HEADER, Some(message.clone()), &mut bytes).expect("it fits");
+    from.encode(N2, HEADER, Some(message), &mut bytes).expect("it fits");
     bytes
 }
 
@@ -101,15 +101,20 @@ fn body() -> impl Strategy<Value = Body> {
             promise
         }),
         (id(), membership(), any::<u64>(), any::<u64>(), vec(any::<u8>(), 0..60)).prop_map(
-            |(last, membership, offset, length, data)| Body::InstallSnapshot {
+            |(last, membership, offset, length, data)| Body::InstallSnapshot(Chunk {
                 last,
                 membership,
                 offset,
                 length,
                 data: data.into()
-            }
+            })
         ),
-        (id(), any::<u64>()).prop_map(|(last, held)| Body::SnapshotReply { last, held }),
+        (id(), any::<u64>(), any::<Option<u64>>()).prop_map(|(last, held, refused)| Body::SnapshotReply {
+            last,
+            held,
+            refused
+        }),
+        index().prop_map(|at| Body::Removed { at: raftlab_core::LogId::new(raftlab_core::Term(1), at) }),
         Just(Body::TimeoutNow),
         Just(Body::NewerTerm),
     ]
@@ -147,7 +152,7 @@ proptest! {
     #[test]
     fn random_bytes_with_a_valid_header_cause_no_panic(noise in vec(any::<u8>(), 0..300)) {
         let mut bytes = encoded(&codec(N1, KEY), &Message { term: Term(1), body: Body::NewerTerm });
-        bytes.truncate(124);
+        bytes.truncate(bytes.len() - 18);
         bytes.extend(noise);
         if let Ok(Received { message: Some(message), .. }) = decode(&codec(N2, KEY), &sealed(bytes)) {
             let again = encoded(&codec(N1, KEY), &message);
@@ -176,77 +181,6 @@ proptest! {
         prop_assert_eq!(arrivals.note(3, highest + 1), Arrival::Outdated);
         prop_assert_eq!(arrivals.incarnation(), 4);
     }
-
-    /// One follower receives all messages of a busy leader, the other only those that remain after coalescing. Both
-    /// must reach the same state.
-    #[test]
-    fn removed_messages_are_redundant(batches in vec(vec(0u8..8, 1..12), 1..8)) {
-        let mut leader = leader();
-        let mut followers = [recovered(2), recovered(2)];
-        for batch in batches {
-            let all: Vec<Message> = batch.iter().flat_map(|choice| sent_to_n2(&mut leader, *choice)).collect();
-            let mut left = all.iter().map(|message| (N2, message.clone())).collect();
-            coalesce(&mut left);
-            prop_assert!(left.len() <= all.len());
-            for message in all {
-                receive(&mut followers[0], message);
-            }
-            for (_, message) in left {
-                for answer in receive(&mut followers[1], message) {
-                    let _ = leader.step(Time(0), Input::Receive { from: N2, message: answer });
-                }
-            }
-            let [all, left] = &followers;
-            prop_assert_eq!((all.term(), all.log(), all.commit()), (left.term(), left.log(), left.commit()));
-        }
-    }
-}
-
-fn recovered(own: u64) -> Raft {
-    let config = Config::new(NodeId(own), Voters::new([1, 2, 3].map(NodeId)), 4).unwrap();
-    Raft::recover(config, Durable::default()).0
-}
-
-fn leader() -> Raft {
-    let mut leader = recovered(1);
-    let persisted =
-        leader.step(Time(0), Input::Timeout(Timer::Election)).persist(|_| Ok::<(), ()>(())).unwrap();
-    let _ = leader.step(Time(0), Input::Persisted(persisted.persisted.unwrap()));
-    let vote = Message { term: Term(1), body: Body::VoteReply { granted: true } };
-    let _ = leader.step(Time(0), Input::Receive { from: N2, message: vote });
-    assert!(leader.is_leader());
-    leader
-}
-
-fn sent_to_n2(leader: &mut Raft, choice: u8) -> Vec<Message> {
-    let input = match choice {
-        0 => Input::Timeout(Timer::Heartbeat),
-        1 => Input::Timeout(Timer::Retry),
-        2 => Input::Reconfigure(Change::AddLearner(NodeId(4))),
-        3 => Input::Read(raftlab_core::ReadId(1)),
-        _ => Input::Propose(Command::new(&[choice; 9])),
-    };
-    let outbox = leader.step(Time(0), input).persist(|_| Ok::<(), ()>(())).unwrap();
-    if let Some(persisted) = outbox.persisted {
-        let _ = leader.step(Time(0), Input::Persisted(persisted));
-    }
-    outbox.messages.into_iter().filter(|(to, _)| *to == N2).map(|(_, message)| message).collect()
-}
-
-fn receive(follower: &mut Raft, message: Message) -> Vec<Message> {
-    let effects = follower.step(Time(0), Input::Receive { from: N1, message });
-    let outbox = effects.persist(|_| Ok::<(), ()>(())).unwrap();
-    outbox.messages.into_iter().map(|(_, message)| message).collect()
-}
-
-#[test]
-fn many_proposals_are_coalesced_into_one_message() {
-    let mut leader = leader();
-    let mut messages: Vec<_> =
-        (0..3).flat_map(|_| sent_to_n2(&mut leader, 7)).map(|message| (N2, message)).collect();
-    assert_eq!(messages.len(), 3);
-    coalesce(&mut messages);
-    assert_eq!(messages.len(), 1, "{messages:?}");
 }
 
 #[test]
@@ -260,7 +194,7 @@ fn every_reason_for_dropping_occurs() {
     };
     let longer = sealed([&good[..good.len() - 16], &[0]].concat());
     let mut own = Vec::new();
-    codec(N2, KEY).encode(N2, HEADER, Some(hello), &mut own).unwrap();
+    codec(N2, KEY).encode(N2, HEADER, Some(&hello), &mut own).unwrap();
     let dropped = [
         (good[..39].to_vec(), Dropped::Short),
         (changed(0), Dropped::NotOurs),
@@ -274,7 +208,7 @@ fn every_reason_for_dropping_occurs() {
     for (bytes, reason) in &dropped {
         assert_eq!(decode(&codec(N2, KEY), bytes), Err(*reason));
     }
-    assert_eq!(decode(&codec(N2, KEY), &good[..139]), Err(Dropped::Short));
+    assert_eq!(decode(&codec(N2, KEY), &good[..55]), Err(Dropped::Short));
     // The remaining reasons depend on earlier datagrams.
     let later = [Dropped::Replayed, Dropped::OtherIncarnation, Dropped::LostData];
     assert_eq!([&dropped.map(|(_, reason)| reason)[..], &later].concat(), Dropped::VARIANTS);
@@ -296,7 +230,10 @@ fn a_greeting_is_the_shortest_datagram() {
     let received = decode(&codec(N2, KEY), &greeting).unwrap();
     assert_eq!((received.message, received.header), (None, HEADER));
     assert_eq!(decode(&codec(N2, KEY), &greeting[1..]), Err(Dropped::NotOurs));
-    assert_eq!(decode(&codec(N2, KEY), &greeting[..greeting.len() - 1]), Err(Dropped::Short));
+    assert_eq!(
+        decode(&codec(N2, KEY), &sealed(greeting[..greeting.len() - 17].to_vec())),
+        Err(Dropped::Malformed)
+    );
 }
 
 fn append(entries: Vec<Entry>) -> Message {
@@ -310,42 +247,42 @@ fn command(bytes: usize) -> Entry {
     Entry { id, payload: Payload::Command(Command::new(&vec![7; bytes])) }
 }
 
-#[test]
-fn everything_within_the_limits_fits() {
-    for datagram in [1400, 9000, DATAGRAM_BYTES_MAX] {
-        let limits = Limits::new(datagram).unwrap();
-        let codec = Codec::new(u128::MAX, N1, u64::MAX, Key::new(KEY), limits);
-        let mut bytes = Vec::new();
-        let longest = append(vec![command(limits.command_bytes_max())]);
-        codec.encode(N2, HEADER, Some(longest), &mut bytes).expect("the longest command fits");
-        let servers = (0..SERVERS_MAX as u64).map(|server| NodeId(u64::MAX - server));
-        let chunk = Body::InstallSnapshot {
-            last: LogId::new(Term(u64::MAX), Index(u64::MAX)),
-            membership: Arc::new(Membership::of(Voters::new(servers))),
-            offset: u64::MAX,
-            length: u64::MAX,
-            data: vec![7; limits.chunk_bytes_max()].into(),
-        };
-        let chunk = Message { term: Term(u64::MAX), body: chunk };
-        codec.encode(N2, HEADER, Some(chunk), &mut bytes).expect("the longest chunk fits");
-        let longer = append(vec![command(datagram)]);
-        assert_eq!(codec.encode(N2, HEADER, Some(longer), &mut bytes), None);
-    }
-    assert_eq!(Limits::new(500), None);
-    assert_eq!(Limits::new(DATAGRAM_BYTES_MAX + 1), None);
+/// Returns the length of the packet that carries a message, if every number in its headers is as long as it can be.
+fn packet_bytes(message: &Message) -> Option<usize> {
+    let write = WriteId { incarnation: u64::MAX, number: u64::MAX };
+    let header = Header {
+        receiver_incarnation: u64::MAX,
+        sequence: u64::MAX,
+        stamps: Stamps { sent: u32::MAX, echo: u32::MAX, held: u32::MAX },
+        claims: Claims { last: write, earlier: write, of_receiver: write },
+    };
+    let mut bytes = Vec::new();
+    Codec::new(u128::MAX, N1, u64::MAX, Key::new(KEY)).encode(N2, header, Some(message), &mut bytes)?;
+    assert_eq!(bytes.len(), length(u64::MAX, &header, message));
+    // The headers of IPv6 and UDP.
+    Some(bytes.len() + 48)
 }
 
 #[test]
-fn if_entries_do_not_fit_the_first_ones_are_sent() {
-    let limits = Limits::new(1400).unwrap();
-    let sender = Codec::new(CLUSTER, N1, 77, Key::new(KEY), limits);
-    let all: Vec<Entry> = (0..100).map(|bytes| command(bytes % 90)).collect();
-    let mut bytes = Vec::new();
-    sender.encode(N2, HEADER, Some(append(all.clone())), &mut bytes).expect("some entries fit");
-    let received = decode(&codec(N2, KEY), &bytes).unwrap().message.unwrap();
-    let Body::AppendEntries { entries, .. } = received.body else { panic!("not an AppendEntries message") };
-    assert!(entries.len() > 10 && entries.len() < 100, "{}", entries.len());
-    assert_eq!(entries, all[..entries.len()]);
+fn everything_within_the_limits_fits() {
+    for (mtu, servers) in [(MTU_MIN, 1), (1400, 7), (1500, 7), (9000, 50), (u16::MAX, SERVERS_MAX as u64)] {
+        let Limits { message_bytes, chunk_bytes, .. } = limits(mtu);
+        let fits = |message: &Message| packet_bytes(message).is_some_and(|bytes| bytes <= mtu.into());
+        for count in [1, 2, message_bytes / Entry::OVERHEAD_BYTES] {
+            let entry = command(usize::try_from(message_bytes / count - Entry::OVERHEAD_BYTES).unwrap());
+            assert!(fits(&append((0..count).map(|_| entry.clone()).collect())), "{count} entries in {mtu}");
+        }
+        let body = Body::InstallSnapshot(Chunk {
+            last: LogId::new(Term(u64::MAX), Index(u64::MAX)),
+            membership: Arc::new(Membership::of(Voters::new((0..servers).map(|at| NodeId(u64::MAX - at))))),
+            offset: u64::MAX,
+            length: u64::MAX,
+            data: (0..chunk_bytes).map(|_| 7).collect(),
+        });
+        assert!(fits(&Message { term: Term(u64::MAX), body }), "a chunk in {mtu}");
+    }
+    assert!(packet_bytes(&append(vec![command(COMMAND_BYTES_MAX)])).is_some(), "the longest command fits");
+    assert_eq!(packet_bytes(&append(vec![command(DATAGRAM_BYTES_MAX)])), None);
 }
 
 #[test]
@@ -393,33 +330,25 @@ fn datagram_format_is_stable() {
         .map(|chunk| chunk.iter().fold(String::new(), |text, byte| format!("{text}{byte:02x}")))
         .collect();
     let golden = [
-        "7261667404000000",
+        "7261667405000000",
         "edfe000000000000",
         "0000000000000000",
         "0100000000000000",
         "0200000000000000",
-        "4d00000000000000",
-        "0600000000000000",
-        "0500000000000000",
-        "ffffffff03000000",
-        "040000004d000000",
-        "0000000009000000",
-        "0000000046000000",
-        "0000000008000000",
-        "0000000006000000",
-        "0000000004000000",
-        "00000000ffffffff",
-        "ffffffffff0104ff",
+        "4d0605ffffffff0f",
+        "03044d0946080604",
         "ffffffffffffffff",
-        "01ffffffffffffff",
-        "ffff0101ffffffff",
-        "ffffffffff01ffff",
-        "ffffffffffffff01",
-        "01020707ffffffff",
-        "ffffffffff01ffff",
-        "ffffffffffffff01",
-        "e01d4fe564b7b546",
-        "91922e92d433d4df",
+        "ff0104ffffffffff",
+        "ffffffff01ffffff",
+        "ffffffffffff0101",
+        "ffffffffffffffff",
+        "ff01ffffffffffff",
+        "ffffff0101020707",
+        "ffffffffffffffff",
+        "ff01ffffffffffff",
+        "ffffff01df7a763f",
+        "33ee01b8e112b8dc",
+        "6945d9ce",
     ];
     assert_eq!(lines, golden, "{lines:#?}");
 }
@@ -455,16 +384,22 @@ fn timestamps_wrap_around() {
 }
 
 #[test]
-fn two_messages_are_in_flight_until_one_is_acknowledged_or_lost() {
-    const ACK_TIMEOUT: u64 = 2_000;
-    let now = 5_000;
-    let mut own = InFlight::default();
-    let sent: Vec<_> = (0..4).map(|_| own.start_another(now)).collect();
-    assert_eq!(sent, [true, true, false, false]);
-    own.acknowledge();
-    assert!(own.start_another(now) && !own.start_another(now), "an acknowledgement makes room for one");
-    let later = now + ACK_TIMEOUT;
-    assert!(!own.start_another(now + ACK_TIMEOUT / 2));
-    assert!(own.start_another(later) && own.start_another(later), "lost messages no longer count");
-    assert!(!own.start_another(later));
+fn pieces_fit_a_packet_and_lost_ones_block_nothing() {
+    use raftlab_node::wire::{Pieces, split};
+    let datagram = |number: u32| number.to_le_bytes().repeat(4000);
+    let pieces_of = |number| split(&datagram(number), 1500).unwrap().collect::<Vec<_>>();
+    let mut pieces = Pieces::default();
+    assert!(split(&[1; 1452], 1500).is_none());
+    assert_eq!(pieces.add(b"raft").as_deref(), Some(&b"raft"[..]));
+    for number in 0..1000 {
+        assert!(
+            pieces_of(number)[1..].iter().all(|piece| piece.len() <= 1452 && pieces.add(piece).is_none())
+        );
+    }
+    let last = pieces_of(1000);
+    let whole: Vec<_> = last.iter().rev().filter_map(|piece| pieces.add(piece)).collect();
+    assert_eq!(whole, [datagram(1000)], "the order of pieces does not matter");
+    for invalid in [&b"rafp"[..], b"rafp12345678\x00\x00", b"rafp12345678\x02\x02x"] {
+        assert_eq!(pieces.add(invalid), None);
+    }
 }

@@ -41,7 +41,11 @@
 //! | sessions | 10,000 | | the least recently used one expires; unused ones go first if they fill half of the table |
 //! | host name in an address | 253 bytes | | refused |
 //! | HTTP threads | half of the processors, 1 to 4 | `--http-threads` | requests wait |
-//! | log entries before compaction | 10,000 | `--snapshot-count` | a snapshot replaces them |
+//! | growth of the log before compaction | a third of the last snapshot, and at least 16 MiB | `--snapshot-bytes`, or `--snapshot-count` | a snapshot replaces the entries |
+//! | entries that a leader keeps behind its snapshot for a follower | 1 GiB | | the follower gets the snapshot |
+//! | unacknowledged bytes on the way to a follower | 32 KiB at first, growing to 4 MiB | | the leader waits for a reply |
+//! | packet with a batch of entries or a chunk | 1,500 bytes, or the route's MTU if lower; 65,535 on loopback | `--mtu` | the rest goes into the next packet; a single larger entry is fragmented by IP |
+//! | free disk space while a snapshot of 2 MiB or more is written | 16 MiB | | that snapshot is given up |
 //! | any duration in a flag, a scenario or a fault | 24 h | | refused |
 //! | time to stop after SIGTERM | 3 s | | the process exits |
 //!

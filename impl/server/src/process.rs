@@ -4,6 +4,7 @@
 //! |---|---|
 //! | core | takes all inputs that wait, steps the Raft core with each, then sends and writes once for all of them |
 //! | disk | writes and syncs these batches, in order |
+//! | snapshots | one thread takes snapshots; another reads and stores the chunks of transfers, and removes old files |
 //! | listener | receives datagrams |
 //! | resolver | looks up the host name of a peer, again and again; one thread for each name |
 //!
@@ -25,9 +26,11 @@ mod inbox;
 mod incarnation;
 mod initial_members;
 mod inputs;
+mod mtu;
 mod probe;
 mod resolver;
 mod shared;
+mod snapshot_threads;
 mod transport;
 
 use std::collections::BTreeMap;
@@ -40,21 +43,20 @@ use std::sync::{Arc, Weak};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use raftlab_core::{Config, Message, NodeId, Span, Term, Time};
+use raftlab_core::{Config, DiskIo, Message, NodeId, Span, Term, Time};
 use raftlab_node::amnesia::{Amnesia, AmnesiaGuard};
 use raftlab_node::chaos::{ChaosRequest, DiskFault, FaultCounters};
 use raftlab_node::clock::{Clock, TRUE_RATE_PPM};
 use raftlab_node::disk::{Directory, SharedDiskFault, create_durably};
 use raftlab_node::event::EventKind;
 use raftlab_node::journal::Journal;
-use raftlab_node::kv::Store;
-use raftlab_node::node::{Node, NodeInput, Output, Reply, Request, Settings};
+use raftlab_node::node::{Node, Observer, Reply, Request, Settings};
 use raftlab_node::peers::{Address, Peers, server_name};
-use raftlab_node::replica::{DiskIo, Observer, Written};
+use raftlab_node::snapshots::{self, JobError, SnapshotInput};
 use raftlab_node::status::Status;
 use raftlab_node::traffic::Kind;
 use raftlab_node::wal::{Identity, OpenError, Opened, Recovery, SEGMENT_BYTES, Wal, WriteError};
-use raftlab_node::wire::{Codec, Key, Limits};
+use raftlab_node::wire::{self, COMMAND_BYTES_MAX, Codec, Key};
 
 use self::core_thread::{Core, Disk};
 pub use self::error::{ChaosError, EndError, Rejected, StartError};
@@ -62,7 +64,8 @@ use self::inbox::Inbox;
 use self::inputs::Inputs;
 pub use self::shared::Shared;
 pub(crate) use self::shared::log_event;
-use self::transport::{KnownPeers, Listener, Port, Transport};
+use self::snapshot_threads::SnapshotThreads;
+use self::transport::{KnownPeers, Listener, Port};
 
 /// Maximum number of clients that wait for the cluster.
 const WAITING_CLIENTS_MAX: usize = 16_384;
@@ -93,8 +96,8 @@ pub struct Options {
     /// File with the cluster's key. A server that listens on loopback creates it at its first start, if it is
     /// missing.
     pub key_file: PathBuf,
-    /// Size limits of datagrams.
-    pub limits: Limits,
+    /// Size of the largest packet between servers, in bytes; guessed from the routes to the peers if absent.
+    pub mtu: Option<u16>,
     /// Timers, disk I/O and snapshots.
     pub settings: Settings,
     /// Syncs writes to disk. Without this, a crash of the machine loses acknowledged writes.
@@ -128,7 +131,6 @@ pub struct Handle {
     port: Weak<Port>,
     /// Key from which the token for fault injection is derived; `None` if faults cannot be injected.
     fault_key: Option<Key>,
-    command_bytes_max: usize,
 }
 
 /// Callback for the reply to a request.
@@ -155,8 +157,8 @@ impl Drop for WaitingClient {
 enum Input {
     Message(NodeId, Message),
     Request(Request, Respond),
-    Written(Result<Written, WriteError>),
-    Snapshot(NodeInput),
+    Written(Result<raftlab_core::Input, WriteError>),
+    Snapshot(Result<SnapshotInput, JobError>),
     Amnesia(Amnesia),
     Pause(Duration),
     ElectionTimeout,
@@ -183,6 +185,7 @@ impl Process {
     /// # Errors
     ///
     /// Returns an error if the log, the key or a directory cannot be used, or the address is taken.
+    #[expect(clippy::missing_panics_doc, reason = "every MTU has valid limits")]
     pub fn start(options: Options) -> Result<Process, StartError> {
         let (own, listen) = (options.config.id(), options.listen_peer);
         let mut all = [Some(listen), options.listen_http].into_iter().flatten();
@@ -208,14 +211,18 @@ impl Process {
             );
             amnesia.forget_peers();
         }
-        let codec = Codec::new(options.cluster, own, incarnation, key.clone(), options.limits);
+        let codec = Codec::new(options.cluster, own, incarnation, key.clone());
         let recording = options.record.as_deref().map(|dir| open_journal(dir, identity));
         let (journal, observer) = recording.transpose()?.unzip();
-        let (config, settings) = (options.config.clone(), options.settings);
-        let (node, first) = Node::recover(config, durable, Store::default(), settings, Time(0), observer)?;
+        let mtu = options.mtu.unwrap_or_else(|| mtu::guess(listen, &options.peers));
+        let config =
+            options.config.clone().with_limits(wire::limits(mtu)).expect("every MTU has valid limits");
+        let store = snapshots::load(wal.disk(), durable.snapshot.as_deref())?;
+        let settings = options.settings;
+        let node = Node::recover(config, durable, store, settings, Time(0), observer);
         let shared =
             Arc::new(Shared::new(Status::of(&node), amnesia, settings.seed, fired, profile, is_stopping));
-        let run = Process::run(options, recovery, (socket, codec, key), shared, (wal, node, first, journal));
+        let run = Process::run(options, recovery, (socket, codec, key, mtu), shared, (wal, node, journal));
         run.map_err(|error| StartError::Listen { address: listen, error })
     }
 
@@ -223,21 +230,22 @@ impl Process {
     fn run(
         options: Options,
         recovery: Recovery,
-        (socket, codec, key): (UdpSocket, Codec, Key),
+        (socket, codec, key, mtu): (UdpSocket, Codec, Key, u16),
         shared: Arc<Shared>,
-        (wal, node, first, journal): (disk_thread::Log, Node, Output, Option<Journal>),
+        (wal, node, journal): (disk_thread::Log, Node, Option<Journal>),
     ) -> io::Result<Process> {
-        let Options { peers, limits, settings, address, chaos, .. } = options;
+        let Options { peers, settings, address, chaos, .. } = options;
         let (inputs, inbox) = Inbox::new();
         let mut threads = Vec::new();
-        let port = Arc::new(Port::new(socket, codec, Arc::clone(&shared)));
+        let port = Arc::new(Port::new(socket, codec, mtu, Arc::clone(&shared)));
         port.learn(&peers);
         if chaos {
             let (port, core) = (Arc::clone(&port), inputs.clone());
             threads.push(thread::spawn(move || port.deliver_delayed(&core)));
         }
-        let (known, transport) = (Arc::clone(&port.known), Transport::new(Arc::clone(&port)));
-        let (port, mut listener) = (Arc::downgrade(&port), Listener::new(port));
+        let mut listener = Listener::new(Arc::clone(&port));
+        // Faults of the disk apply to the log alone.
+        let snapshot_disk = wal.disk().without_faults();
         // If writes never wait for a disk, other threads would only cost time: a hand-over takes longer than a write.
         // Fault injection needs the other threads, because it delays messages and disk writes.
         let is_single_threaded = !chaos && !wal.disk().sync_takes_time();
@@ -256,27 +264,28 @@ impl Process {
             threads.push(thread::spawn(move || listener.listen(&core)));
             (inputs, inbox)
         };
+        let (snapshots, snapshot_threads) = SnapshotThreads::start(&snapshot_disk, &port, &inputs);
+        threads.extend(snapshot_threads);
+        let (known, weak_port) = (Arc::clone(&port.known), Arc::downgrade(&port));
         let core = Core {
             node,
             disk,
-            transport,
+            snapshots,
+            port,
+            datagram: Vec::new(),
             journal,
-            replies: Vec::new(),
-            inputs: inputs.clone(),
             shared: Arc::clone(&shared),
             address,
             clock: Clock::default(),
-            messages: Vec::new(),
             clients: BTreeMap::new(),
             request_id: 0,
             known: Peers::default(),
             address_recorded_in: Term::default(),
             published: None,
         };
-        let core = thread::spawn(move || core.run(first, inbox));
-        let command_bytes_max = limits.command_bytes_max();
+        let core = thread::spawn(move || core.run(inbox));
         let fault_key = chaos.then_some(key);
-        let handle = Handle { inputs, shared, known, port, fault_key, command_bytes_max };
+        let handle = Handle { inputs, shared, known, port: weak_port, fault_key };
         Ok(Process { handle, recovery, core, threads })
     }
 
@@ -376,9 +385,9 @@ impl Handle {
     /// Returns an error if the request was rejected. Then it has no effect.
     pub fn ask(&self, ask: Request, respond: impl FnOnce(Reply) + Send + 'static) -> Result<(), Rejected> {
         if let Request::Execute(command) = &ask
-            && command.bytes_max() > self.command_bytes_max
+            && command.bytes_max() > COMMAND_BYTES_MAX
         {
-            return Err(Rejected::TooLarge { bytes_max: self.command_bytes_max });
+            return Err(Rejected::TooLarge { bytes_max: COMMAND_BYTES_MAX });
         }
         let taken = WaitingClient::admit(&self.shared).ok_or(Rejected::Busy).and_then(|waiting_client| {
             let respond = move |reply| {

@@ -29,7 +29,7 @@ use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
 use self::flags::LogFormat;
-pub use self::flags::{Flags, RaftFlags, cluster_id};
+pub use self::flags::{Flags, RaftFlags};
 use crate::http::{self, App};
 use crate::process::{Handle, Process, log_event};
 

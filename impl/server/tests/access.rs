@@ -3,14 +3,13 @@
 use std::collections::BTreeMap;
 use std::net::{SocketAddr, TcpStream, UdpSocket};
 use std::os::unix::fs::PermissionsExt;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use raftlab_core::{Body, Message, NodeId, Term};
-use raftlab_node::wire::{Codec, Header, Key, Limits};
-use raftlab_server::program::cluster_id;
+use raftlab_node::wire::{Codec, Header, Key, cluster_id};
 
 use crate::support::{Cluster, exchange, fresh_dir, node, wait_for};
 
@@ -48,9 +47,9 @@ fn a_forged_datagram_leaves_the_leader_in_place() {
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
     for (to, address) in (1..).map(NodeId).zip(&cluster.peers) {
         let from = NodeId(1 + to.0 % 3);
-        let forger = Codec::new(number, from, u64::MAX, Key::new([0; 32]), Limits::default());
+        let forger = Codec::new(number, from, u64::MAX, Key::new([0; 32]));
         let mut sealed = Vec::new();
-        forger.encode(to, Header::default(), Some(message.clone()), &mut sealed).unwrap();
+        forger.encode(to, Header::default(), Some(&message), &mut sealed).unwrap();
         socket.send_to(&sealed, address).unwrap();
         socket.send_to(&unsealed(number, to, &message), address).unwrap();
     }
@@ -74,7 +73,7 @@ fn a_server_of_another_version_is_refused_with_a_log_message() {
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
     (0..100).for_each(|_| _ = socket.send_to(&datagram, cluster.peers[0]).unwrap());
     wait_until_dropped(&cluster, 0, "other_version");
-    let message = "n2 uses version 1 of the wire format, and this server uses version 4";
+    let message = "n2 uses version 1 of the wire format, and this server uses version 5";
     assert_eq!(cluster.log(0).matches(message).count(), 1, "{}", cluster.log(0));
 }
 
@@ -82,27 +81,30 @@ fn a_server_of_another_version_is_refused_with_a_log_message() {
 type Datagrams = BTreeMap<(NodeId, usize), Vec<u8>>;
 
 /// Network between servers. It records the datagrams, and swaps every two of them.
-struct Network {
+pub struct Network {
     relays: Vec<SocketAddr>,
     last: Arc<Mutex<Datagrams>>,
+    longest: Arc<AtomicUsize>,
     is_stopping: Arc<AtomicBool>,
     threads: Vec<JoinHandle<()>>,
 }
 
 impl Network {
-    fn new(servers: &[SocketAddr]) -> Network {
-        let (last, is_stopping) = (Arc::default(), Arc::default());
-        let mut network = Network { relays: Vec::new(), last, is_stopping, threads: Vec::new() };
+    pub fn new(servers: &[SocketAddr]) -> Network {
+        let (last, longest, is_stopping) = Default::default();
+        let mut network = Network { relays: Vec::new(), last, longest, is_stopping, threads: Vec::new() };
         for (at, server) in servers.iter().copied().enumerate() {
             let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
             socket.set_read_timeout(Some(Duration::from_millis(5))).unwrap();
             network.relays.push(socket.local_addr().unwrap());
             let (last, is_stopping) = (Arc::clone(&network.last), Arc::clone(&network.is_stopping));
+            let longest = Arc::clone(&network.longest);
             network.threads.push(thread::spawn(move || {
                 let (mut bytes, mut held) = (vec![0; 65_536], None);
                 while !is_stopping.load(Ordering::Relaxed) {
                     let arrived = socket.recv(&mut bytes).ok().map(|len| bytes[..len].to_vec());
                     if let Some(datagram) = &arrived {
+                        longest.fetch_max(datagram.len(), Ordering::Relaxed);
                         let from = Codec::sender(datagram).unwrap();
                         last.lock().unwrap().insert((from, at), datagram.clone());
                     }
@@ -117,10 +119,16 @@ impl Network {
         network
     }
 
-    /// Returns the value of --initial-cluster with which a server reaches the others only through this network.
-    fn initial_cluster(&self, cluster: &Cluster, own: usize) -> String {
+    /// Starts a server that reaches the others only through this network.
+    pub fn start(&self, cluster: &mut Cluster, own: usize) {
         let address = |at: usize| if at == own { cluster.peers[at] } else { self.relays[at] };
-        (0..3).map(|at| format!("n{}={}", at + 1, address(at))).collect::<Vec<_>>().join(",")
+        let members = (0..3).map(|at| format!("n{}={}", at + 1, address(at))).collect::<Vec<_>>().join(",");
+        cluster.start_with(own, cluster.command(own).args(["--initial-cluster", &members]));
+    }
+
+    /// Returns the length of the longest datagram so far.
+    pub fn longest(&self) -> usize {
+        self.longest.load(Ordering::Relaxed)
     }
 
     /// Returns the last datagram that a server sent to another one.
@@ -140,12 +148,7 @@ impl Drop for Network {
 fn replayed_heartbeats_do_not_prevent_an_election() {
     let mut cluster = Cluster::stopped("replayed", &[]);
     let network = Network::new(&cluster.peers);
-    let start = |cluster: &mut Cluster, at: usize| {
-        let mut command = cluster.command(at);
-        command.args(["--initial-cluster", &network.initial_cluster(cluster, at)]);
-        cluster.start_with(at, &mut command);
-    };
-    (0..3).for_each(|at| start(&mut cluster, at));
+    (0..3).for_each(|at| network.start(&mut cluster, at));
     (0..20).for_each(|_| _ = cluster.request("/v1/kv", PUT));
     for at in 0..3 {
         assert_eq!(dropped(&cluster, at, "replayed"), Some(0), "datagrams out of order are accepted");
@@ -169,7 +172,7 @@ fn replayed_heartbeats_do_not_prevent_an_election() {
     for follower in followers {
         cluster.kill(follower);
     }
-    start(&mut cluster, followers[0]);
+    network.start(&mut cluster, followers[0]);
     wait_for("the replay to be refused", || {
         replay(&cluster, 0);
         (dropped(&cluster, followers[0], "other_incarnation")? > 0).then_some(())

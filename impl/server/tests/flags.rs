@@ -2,7 +2,8 @@
 
 use clap::Parser;
 use raftlab_core::{Lease, ReadMode, Span};
-use raftlab_server::program::{Flags, cluster_id};
+use raftlab_node::wire::cluster_id;
+use raftlab_server::program::Flags;
 
 use crate::wording::wording;
 

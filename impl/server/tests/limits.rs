@@ -167,7 +167,7 @@ fn concurrent_snapshot_downloads_and_event_streams_are_limited() {
         let head = answer.windows(4).position(|bytes| bytes == b"\r\n\r\n").unwrap();
         answer.starts_with(b"HTTP/1.0 200").then(|| answer.split_off(head + 4))
     });
-    assert_eq!(Store::restore(&body).unwrap().len(), 501);
+    assert_eq!(Store::restore(&body[..], &Store::default()).unwrap().0.len(), 501);
 
     let mut followers: Vec<_> = (0..65).map(|_| server.connect()).collect();
     let statuses: Vec<_> = followers.iter_mut().filter_map(|stream| get(stream, "/events")).collect();

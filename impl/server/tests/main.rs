@@ -1,6 +1,7 @@
 //! Tests of servers as processes, on loopback.
 
 mod access;
+mod catching_up;
 mod connections;
 mod flags;
 mod guard;

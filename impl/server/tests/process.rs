@@ -6,15 +6,15 @@ use std::sync::atomic::Ordering;
 use std::sync::mpsc::channel;
 use std::time::{Duration, Instant};
 
-use raftlab_core::{Config, Features, NodeId, Request, Sequence, SessionId, Span, Voters};
+use raftlab_core::{
+    Compaction, Config, DiskIo, Features, NodeId, Request, Sequence, SessionId, Span, Timing, Voters,
+};
 use raftlab_node::chaos::{ChaosRequest, DiskFault};
 use raftlab_node::kv::{Applied, Bytes, Command, Operation};
 use raftlab_node::node::{self, Reply, Settings};
 use raftlab_node::peers::{Address, Peers};
-use raftlab_node::replica::DiskIo;
 use raftlab_node::role::Role;
-use raftlab_node::timers::Timing;
-use raftlab_node::wire::{Key, KeyError, Limits};
+use raftlab_node::wire::{Key, KeyError};
 use raftlab_server::process::{Handle, Options, Process, StartError};
 
 use crate::wording::wording;
@@ -31,11 +31,10 @@ struct Cluster {
 
 fn options(id: u64, peers: &Peers, dir: &Path, disk_io: DiskIo, incarnation: u64) -> Options {
     let features = Features { pre_vote: true, check_quorum: true, ..Features::default() };
-    let limits = Limits::default();
-    let config = Config::new(NodeId(id), Voters::new(peers.names()), 512).unwrap().with(features);
+    let config = Config::new(NodeId(id), Voters::new(peers.names())).unwrap().with(features);
     Options {
         cluster: 0xc1,
-        config: config.with_max_chunk(limits.chunk_bytes_max()).unwrap(),
+        config,
         peers: peers.clone(),
         address: peers.get(NodeId(id)).unwrap(),
         listen_peer: peers.get(NodeId(id)).unwrap().peer.socket_addr().unwrap(),
@@ -43,12 +42,12 @@ fn options(id: u64, peers: &Peers, dir: &Path, disk_io: DiskIo, incarnation: u64
         data_dir: dir.join(id.to_string()),
         wal_dir: None,
         key_file: dir.join("key"),
-        limits,
+        mtu: None,
         settings: Settings {
             timing: Timing::new(Span(30_000), Span(300_000)).unwrap(),
             seed: id * 1000 + incarnation,
             disk_io,
-            snapshot_entries: 0,
+            compaction: None,
         },
         is_synced: true,
         chaos: false,
@@ -72,7 +71,7 @@ impl Cluster {
 
     fn start_one(&mut self, id: u64, incarnation: u64) {
         let mut options = options(id, &self.peers, &self.dir, self.disk_io, incarnation);
-        options.settings.snapshot_entries = self.snapshot_entries;
+        options.settings.compaction = Some(Compaction::Entries(self.snapshot_entries));
         self.running[usize::try_from(id).unwrap() - 1] = Some(Process::start(options).unwrap());
     }
 

@@ -60,7 +60,6 @@ fn no_refusal_changes_the_replicated_state() {
         (leader, MEMBERS, change("remove", "n6")),
         (follower, MEMBERS, change("remove", "n4")),
         (leader, MEMBERS, json!({"op": "move-leader", "to": "n4"})),
-        (leader, MEMBERS, json!({"op": "move-leader", "to": own})),
         (leader, KV, put(json!({"value": "v".repeat(70_000)}))),
         (leader, KV, put(json!({"timeout_ms": 60_001}))),
         (leader, KV, put(json!({"session": {"id": 1, "sequence": 100, "unanswered": 1}}))),
@@ -82,6 +81,9 @@ fn no_refusal_changes_the_replicated_state() {
     let expected =
         [Code::Malformed, Code::NoChaos, Code::NotFound, Code::Refused, Code::TooLarge, Code::NotLeader];
     assert_eq!(statuses, expected.map(Code::status).into());
+    // A transfer to the leader itself succeeds, and changes nothing either.
+    cluster.request(MEMBERS, &json!({"op": "move-leader", "to": own}).to_string());
+    assert_eq!(state(&cluster, leader), before);
     // The name that was refused so often is still free.
     cluster.request(MEMBERS, &add("n6", free_udp()).to_string());
 }

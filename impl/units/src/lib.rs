@@ -52,6 +52,27 @@ fn seconds(text: &str) -> Result<f64, String> {
     number.trim().parse().map(|number: f64| number * unit).map_err(|_| FORM.into())
 }
 
+/// Parses a size such as `512MiB`, `16KB` or `1500`, and returns it in bytes. `KB` is 1,000 bytes, and `KiB` is 1,024.
+///
+/// # Errors
+///
+/// Returns an error if the text has another form, or if the size does not fit 64 bits.
+pub fn size(text: &str) -> Result<u64, String> {
+    let digits = text.trim_end_matches(char::is_alphabetic);
+    let unit = match &text[digits.len()..] {
+        "" | "B" => 1,
+        "KB" => 1_000,
+        "MB" => 1_000_000,
+        "GB" => 1_000_000_000,
+        "KiB" => 1 << 10,
+        "MiB" => 1 << 20,
+        "GiB" => 1 << 30,
+        unit => return Err(format!("`{unit}` is not a unit of size; use KB, MB, GB, KiB, MiB or GiB")),
+    };
+    let count: u64 = digits.parse().map_err(|_| format!("`{text}` is not a size such as 512MiB or 8GiB"))?;
+    count.checked_mul(unit).ok_or_else(|| format!("`{text}` is too large"))
+}
+
 /// Returns a duration in microseconds.
 pub fn micros(time: Duration) -> u64 {
     u64::try_from(time.as_micros()).unwrap_or(u64::MAX)

@@ -48,3 +48,12 @@ fn a_slip_in_a_short_name_is_recognized() {
         assert_eq!(raftlab_units::suggest::similar(typed, ["random", "run", "report"])[0], "run");
     }
 }
+
+#[test]
+fn sizes_are_parsed_with_their_units() {
+    let parsed = ["1500", "7B", "16KB", "16KiB", "2MB", "512MiB", "1GB", "8GiB"].map(raftlab_units::size);
+    assert_eq!(parsed, [1500, 7, 16_000, 16 << 10, 2_000_000, 512 << 20, 1_000_000_000, 8 << 30].map(Ok));
+    for invalid in ["", "MiB", "-1", "1.5MB", "1kb", "1µ", "99999999999GiB"] {
+        assert!(raftlab_units::size(invalid).is_err(), "{invalid}");
+    }
+}

@@ -12,7 +12,7 @@
 //! situations that the search must reach, such as "an entry was truncated". If one is missing, the verdict is VACUOUS.
 //!
 //! To add a world, write its bounds and its witnesses into the list below. `check run NAME` shows how many states it
-//! takes: all quick worlds together finish within two minutes on two cores, all deep ones within ten minutes and 4 GiB.
+//! takes: all quick worlds together take about three minutes on two cores, all deep ones within ten minutes and 4 GiB.
 //! A world that needs more ends as INCOMPLETE.
 
 #[allow(clippy::wildcard_imports, reason = "the table uses every witness")]
@@ -166,6 +166,42 @@ pub const CHECKS: &[Check] = &[
         walked: None,
     },
     Check {
+        name: "pipelining",
+        explores: "leaders send entries without waiting for replies, within a window (dissertation 10.2.2)",
+        why: "messages are lost or overtake each other, and a follower gets a gap, or nothing at all",
+        quick: &[
+            world("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 3 · window <= 2",
+                &[TWO_ENTRIES_IN_FLIGHT, WINDOW_FULL, PIPELINE_REJECTED, TWO_COMMANDS_COMMITTED]),
+            world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 2 · window <= 2",
+                &[TWO_ENTRIES_IN_FLIGHT, PIPELINE_REJECTED, SECOND_LEADER, ENTRY_TRUNCATED, OLDER_TERM_COMMITTED]),
+            world("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 2 · heartbeats <= 1 · retries <= 1 · window <= 2",
+                &[TWO_ENTRIES_IN_FLIGHT, PIPELINE_REJECTED, TWO_COMMANDS_COMMITTED]),
+            world("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 2 · crashes <= 1 · window <= 2 · buffered disk",
+                &[TWO_ENTRIES_IN_FLIGHT, PIPELINE_REJECTED, LEADER_CRASHED, UNSYNCED_WRITES_LOST]),
+            world("2 servers · terms <= 1 · timeouts <= 1 · proposals <= 4 · retries <= 1 · window <= 3 · first window <= 1 · unreduced",
+                &[WINDOW_GREW, WINDOW_HALVED, WINDOW_FULL, PIPELINE_REJECTED]),
+            world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · announcements <= 1",
+                &[LAST_COMMIT_LEARNED, COMMAND_COMMITTED, SECOND_LEADER]),
+            world("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 2 · groups <= 2 · entries per message <= 2 · window <= 2",
+                &[MESSAGES_JOINED, REPLY_SUPERSEDED, TWO_COMMANDS_COMMITTED]),
+            world("2 servers · terms <= 2 · timeouts <= 2 · proposals <= 2 · groups <= 1 · crashes <= 1 · entries per message <= 2 · window <= 2 · buffered disk",
+                &[MESSAGES_JOINED, REPLY_SUPERSEDED, SECOND_LEADER, UNSYNCED_WRITES_LOST]),
+            world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · crashes <= 1 · buffered disk · inline writes",
+                &[LEADER_WROTE_INLINE, COMMAND_COMMITTED, SECOND_LEADER, UNSYNCED_WRITES_LOST]),
+            live_world("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 2 · window <= 2",
+                &[TWO_ENTRIES_IN_FLIGHT, PIPELINE_REJECTED],
+                &[LEADER_EMERGES, MAJORITY_SUFFICES, NO_WINDOW_STAYS_CLOSED, FOLLOWERS_LEARN_OF_COMMIT]),
+            live_world("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 2",
+                &[WINDOW_FULL],
+                &[NO_WINDOW_STAYS_CLOSED, FOLLOWERS_LEARN_OF_COMMIT]),
+        ],
+        deep: &[
+            world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 3 · window <= 2",
+                &[TWO_ENTRIES_IN_FLIGHT, WINDOW_FULL, PIPELINE_REJECTED, SECOND_LEADER, ENTRY_TRUNCATED]),
+        ],
+        walked: None,
+    },
+    Check {
         name: "crash",
         explores: "servers crash and restart, and lose writes that were not synced",
         why: "a server forgets a vote or an entry that it has acknowledged",
@@ -287,6 +323,9 @@ pub const CHECKS: &[Check] = &[
                 &[LEADER_EMERGES, TRANSFER_SUCCEEDS]),
             world("3 servers · terms <= 3 · timeouts <= 1 · transfers <= 2",
                 &[TRANSFER_ABANDONED, SECOND_LEADER, LEADER_REELECTED]),
+            live_world("3 servers · terms <= 2 · timeouts <= 1 · heartbeats <= 1 · transfers <= 2",
+                &[TRANSFER_REPLACED, TRANSFER_ABANDONED, SECOND_LEADER],
+                &[LEADER_EMERGES, TIMEOUT_NOW_RESENT]),
         ],
         deep: &[
             world("3 servers · terms <= 3 · timeouts <= 3 · proposals <= 1 · transfers <= 1",
@@ -330,7 +369,7 @@ pub const CHECKS: &[Check] = &[
                 &[VOTER_LEFT, CHANGE_COMMITTED, READ_WITHOUT_ROUND, SECOND_LEADER]),
             live_world("2 servers · terms <= 1 · timeouts <= 1 · crashes <= 1 · changes <= 1 · disregard-votes",
                 &[VOTER_LEFT],
-                &[LEADER_EMERGES]),
+                &[LEADER_EMERGES, REMOVED_SERVER_FALLS_SILENT]),
             live_world("3 servers · 2 initial voters · terms <= 1 · timeouts <= 1 · changes <= 2 · disregard-votes",
                 &[LEARNER_PROMOTED, VOTER_LEFT, TWO_CHANGES_COMMITTED],
                 &[LEADER_EMERGES, READS_ANSWERED]),
@@ -338,6 +377,15 @@ pub const CHECKS: &[Check] = &[
                 &[VOTER_LEFT, CHANGE_COMMITTED]),
             world("2 servers · terms <= 2 · timeouts <= 1 · heartbeats <= 1 · transfers <= 1 · changes <= 1 · reads <= 1 · lease reads (promise 3, drift 2)",
                 &[VOTER_LEFT, READ_WITHOUT_ROUND, LEASE_GIVEN_UP, SECOND_LEADER]),
+            live_world("3 servers · terms <= 2 · timeouts <= 2 · changes <= 1",
+                &[REMOVAL_TOLD, VOTER_LEFT, CHANGE_ROLLED_BACK],
+                &[REMOVED_SERVER_FALLS_SILENT, MAJORITY_SUFFICES_WITHOUT_N1]),
+            live_world("3 servers · terms <= 1 · timeouts <= 1 · changes <= 1 · disregard-votes",
+                &[REMOVAL_TOLD, CHANGE_COMMITTED],
+                &[REMOVED_SERVER_FALLS_SILENT, REMOVED_SERVER_CANNOT_DEPOSE]),
+            live_world("2 servers · terms <= 2 · timeouts <= 2 · changes <= 4 · unreduced",
+                &[REMOVAL_TOLD, LEARNER_PROMOTED],
+                &[LEADER_EMERGES, REMOVED_SERVER_FALLS_SILENT]),
         ],
         deep: &[
             world("4 servers · 3 initial voters · terms <= 2 · timeouts <= 2 · changes <= 2",
@@ -385,6 +433,25 @@ pub const CHECKS: &[Check] = &[
                 &[LOG_COMPACTED, SNAPSHOT_PART_RECEIVED, SNAPSHOT_INSTALLED]),
             world("3 servers · terms <= 2 · timeouts <= 2 · retries <= 1 · compactions <= 2",
                 &[LOG_COMPACTED, SNAPSHOT_PART_RECEIVED, SNAPSHOT_INSTALLED, COMPACTED_SERVER_ELECTED]),
+            world("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 2 · retries <= 1 · compactions <= 1 · window <= 2",
+                &[TWO_CHUNKS_IN_FLIGHT, CHUNK_REFUSED, SNAPSHOT_INSTALLED, PIPELINE_REJECTED]),
+            live_world("2 servers · 1 initial voters · terms <= 1 · timeouts <= 1 · proposals <= 1 · retries <= 1 · crashes <= 1 · changes <= 1 · compactions <= 1 · window <= 2",
+                &[TWO_CHUNKS_IN_FLIGHT, CHUNK_REFUSED, SNAPSHOT_INSTALLED],
+                &[LEADER_EMERGES]),
+            world("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 2 · retries <= 1 · compactions <= 2 · kept entries <= 2",
+                &[KEPT_ENTRY_SENT, SNAPSHOT_INSTALLED]),
+            world("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 1 · retries <= 1 · compactions <= 2 · failed snapshots <= 1 · automatic compaction",
+                &[APPLIED_WHILE_SAVING, COMPACTION_WAITED, SNAPSHOT_INSTALLED]),
+            live_world("3 servers · terms <= 1 · timeouts <= 1 · retries <= 1 · compactions <= 1 · automatic compaction",
+                &[LOG_COMPACTED, SNAPSHOT_INSTALLED],
+                &[LEADER_EMERGES, SNAPSHOT_ARRIVES_UNDER_LOAD]),
+            world("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 1 · retries <= 1 · compactions <= 1 · failed snapshots <= 1 · buffered disk",
+                &[STORED_SNAPSHOT_UNUSED, CHUNK_REFUSED, SNAPSHOT_INSTALLED]),
+            live_world("2 servers · 1 initial voters · terms <= 1 · timeouts <= 1 · retries <= 1 · changes <= 1 · compactions <= 1 · failed snapshots <= 1 · buffered disk",
+                &[SNAPSHOT_INSTALLED],
+                &[LEADER_EMERGES]),
+            world("3 servers · terms <= 2 · timeouts <= 2 · retries <= 1 · compactions <= 1 · buffered disk · pre-vote",
+                &[STORED_WITHOUT_LEADER]),
         ],
         deep: &[
             world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · retries <= 1 · compactions <= 2",
@@ -482,6 +549,10 @@ pub const CHECKS: &[Check] = &[
                   ENTRY_TRUNCATED]),
             world("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 1 · resends <= 1 · crashes <= 1 · buffered disk",
                 &[DUPLICATE_SKIPPED, RETRY_ANSWERED, LEADER_CRASHED, UNSYNCED_WRITES_LOST, COMMIT_SURVIVED_CRASH]),
+            world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · resends <= 1 · crashes <= 1 · durable state machine",
+                &[APPLIED_ENTRY_SKIPPED, DUPLICATE_SKIPPED, LEADER_CRASHED]),
+            world("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 1 · retries <= 1 · crashes <= 1 · compactions <= 1 · buffered disk · durable state machine",
+                &[APPLIED_ENTRY_SKIPPED, SNAPSHOT_INSTALLED, RESTARTED_FROM_SNAPSHOT, UNSYNCED_WRITES_LOST]),
         ],
         deep: &[
             world("3 servers · terms <= 3 · timeouts <= 3 · proposals <= 1 · resends <= 1",
@@ -596,6 +667,12 @@ const CUT_LINK_CANNOT_DEPOSE: &str = "one cut link cannot depose the leader";
 const STALLED_DISK_REPLACED: &str = "a leader with a stalled disk is replaced";
 const ONE_LINK_LEADER_REPLACED: &str = "a leader with one working link is replaced";
 const LOST_ENTRIES_RESENT: &str = "lost entries are sent again";
+const NO_WINDOW_STAYS_CLOSED: &str = "no window stays closed";
+const FOLLOWERS_LEARN_OF_COMMIT: &str = "followers learn of a commit";
+const SNAPSHOT_ARRIVES_UNDER_LOAD: &str = "a snapshot transfer ends under load";
+const REMOVED_SERVER_FALLS_SILENT: &str = "a removed server falls silent";
+const REMOVED_SERVER_CANNOT_DEPOSE: &str = "a removed server cannot depose the leader";
+const TIMEOUT_NOW_RESENT: &str = "a lost TimeoutNow is sent again";
 const TRANSFER_SUCCEEDS: &str = "a leadership transfer succeeds";
 const READS_ANSWERED: &str = "reads are answered";
 const LEASE_ANSWERS_READS: &str = "a lease answers reads";

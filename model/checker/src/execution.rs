@@ -119,13 +119,16 @@ impl Execution {
             lines.push(format!("{id} restarts with {after}"));
             lines.extend(kept(after));
         } else {
-            lines.extend(changes(&before.raft, &after.raft));
-            lines.extend(contacts(&before.raft, &after.raft));
+            lines.extend(changes(before.raft(), after.raft()));
+            lines.extend(contacts(before.raft(), after.raft()));
         }
         if self.changes_configuration {
-            lines.push(configuration(&after.raft));
+            lines.push(configuration(after.raft()));
         }
         lines.extend(applications(before, after));
+        if let (None, Some(through)) = (before.saving, after.saving) {
+            lines.push(format!("{id} starts a snapshot up to index {through}"));
+        }
         lines.extend(after.executions_since(before));
         if after.ghosts.reads_answered > before.ghosts.reads_answered {
             lines.push(format!("{id} answers a read as of index {}", after.applied));
@@ -144,7 +147,7 @@ impl Execution {
 ///
 /// Panics if the world has no such server.
 pub fn server(state: &State, id: NodeId) -> &Server {
-    state.servers().into_iter().find(|server| server.raft.id() == id).expect("the world has this server")
+    state.servers().into_iter().find(|server| server.raft().id() == id).expect("the world has this server")
 }
 
 /// Returns lines about the changes of the Raft state. Role and term share one line. votedFor has none here, because its
@@ -161,12 +164,18 @@ fn changes(before: &Raft, after: &Raft) -> Vec<String> {
     if before.snapshot() != after.snapshot() {
         lines.extend(after.snapshot().map(|snapshot| format!("{} snapshot {snapshot}", after.id())));
     }
+    if before.kept() != after.kept() {
+        lines.extend(after.kept().map(|kept| format!("{} keeps {kept} for its followers", after.id())));
+    }
+    if after.is_removed() && !before.is_removed() {
+        lines.push(format!("{} knows that it is removed", after.id()));
+    }
     if before.incoming() != after.incoming() {
         lines.extend(after.incoming().map(|part| format!("{} holds {part}", after.id())));
     }
     for peer in after.peers() {
         if let (Some(old), Some(new)) = (before.progress(peer), after.progress(peer))
-            && old != new
+            && (old.match_index, old.next_index, old.flow) != (new.match_index, new.next_index, new.flow)
         {
             lines.push(format!("{} match/next of {peer} {old} ⇨ {new}", after.id()));
         }
@@ -190,11 +199,11 @@ fn contacts(before: &Raft, after: &Raft) -> Vec<String> {
         }
         _ => {}
     }
-    let transfers = |raft: &Raft| raft.timers().contains(&Timer::Transfer);
+    let transfers = |raft: &Raft| raft.runs(Timer::Transfer);
     match (transfers(before), transfers(after)) {
         (false, true) => lines.push(format!("{id} transfers leadership, and accepts no proposals")),
         (true, false) if after.is_leader() => {
-            lines.push(format!("{id} has abandoned the leadership transfer"));
+            lines.push(format!("{id} has ended the leadership transfer"));
         }
         _ => {}
     }
@@ -203,21 +212,21 @@ fn contacts(before: &Raft, after: &Raft) -> Vec<String> {
 
 /// Returns lines about entries and snapshots that were applied to the state machine.
 fn applications(before: &Server, after: &Server) -> Vec<String> {
-    let id = after.raft.id();
-    let base = after.raft.log().base();
+    let id = after.raft().id();
+    let base = after.raft().log().base();
     let new = after.ghosts.applied.iter().skip(before.ghosts.applied.len());
     let (restored, applied): (Vec<_>, Vec<_>) = new.partition(|entry| entry.id.index <= base.index);
     let restore = (!restored.is_empty()).then(|| format!("{id} restores its state machine as of {base}"));
     restore.into_iter().chain(applied.into_iter().map(|entry| format!("{id} applies {entry}"))).collect()
 }
 
-/// Returns a line about a state machine that is not empty after a restart. This happens only with a host bug.
+/// Returns a line about a state machine that is not empty after a restart: it is durable by itself, or its host has a bug.
 fn kept(server: &Server) -> Option<String> {
     let executed = &server.machine.as_ref()?.executed;
     let has_any = !executed.is_empty() || server.applied > Index(0);
     has_any.then(|| {
         let commands: Vec<_> = executed.iter().map(|(command, _)| command.to_string()).collect();
-        let (id, applied) = (server.raft.id(), server.applied);
+        let (id, applied) = (server.raft().id(), server.applied);
         format!("{id} treats its log as applied up to {applied}, and has executed [{}]", commands.join(" "))
     })
 }

@@ -3,7 +3,7 @@
 //! The server can be one of the model, or a real one that runs the same core. A real server links no checker, so its own
 //! log has only a short reason for each change of its role, the `RoleReason` of `raftlab-node`.
 
-use raftlab_core::{Answer, AppendResult, Body, Change, Index, LogId, Message, NodeId, Raft, Role};
+use raftlab_core::{Answer, AppendResult, Body, Change, Chunk, Index, LogId, Message, NodeId, Raft, Role};
 use raftlab_model::{Event, Fault, Server, StepOutput, Tick};
 use raftlab_viewer::stream::Kind;
 
@@ -36,7 +36,7 @@ macro_rules! against {
 ///
 /// If a rule is disabled, the reason names what the server ignored.
 pub fn explain(before: &Server, input: &Event, after: &Server, output: &StepOutput) -> Vec<Reason> {
-    let (was, is) = (&before.raft, &after.raft);
+    let (was, is) = (before.raft(), after.raft());
     match input {
         Event::Deliver { from, message } => of_delivery(was, *from, message, after, output),
         Event::Tick(Tick::Quorum) => vec![of_quorum(was, is).decided()],
@@ -113,7 +113,7 @@ fn of_delivery(
     after: &Server,
     output: &StepOutput,
 ) -> Vec<Reason> {
-    let (id, is, term) = (was.id(), &after.raft, after.raft.term());
+    let (id, is, term) = (was.id(), after.raft(), after.raft().term());
     let newer_term =
         (term > was.term()).then(|| cite!("§5.1", "{id} saw term {term}, newer than its own {}", was.term()));
     let mut replies = output.sent.iter().filter(|(to, _)| *to == from).map(|(_, reply)| &reply.body);
@@ -235,7 +235,7 @@ fn of_vote(was: &Raft, from: NodeId, message: &Message, is: &Raft) -> Option<Rea
 
 /// Explains a message about which the server has nothing to decide.
 fn of_message(was: &Raft, from: NodeId, message: &Message, after: &Server) -> Reason {
-    let (id, is, term) = (was.id(), &after.raft, was.term());
+    let (id, is, term) = (was.id(), after.raft(), was.term());
     if message.term < term && was == is {
         return cite!("§5.1", "the message is from term {}, and {id} is in term {term}", message.term);
     }
@@ -274,12 +274,27 @@ fn of_message(was: &Raft, from: NodeId, message: &Message, after: &Server) -> Re
         Body::PreVote { .. } => {
             cite!("D 9.6", "{id} hears from no leader, and the log of {from} is not older")
         }
-        Body::InstallSnapshot { last, .. }
+        Body::InstallSnapshot(Chunk { last, .. })
             if was.log().contains(*last) && was.log().last() > *last && is.log().last() <= *last =>
         {
             against!("§7", "{id} deletes its entries after {last}")
         }
-        Body::InstallSnapshot { .. } => cite!("§7", "{from} has compacted the entries that {id} needs"),
+        Body::InstallSnapshot(chunk) if chunk.data.is_empty() => {
+            cite!("§7", "{from} asks how much of the snapshot {id} has")
+        }
+        Body::InstallSnapshot(_) => cite!("§7", "{from} has compacted the entries that {id} needs"),
+        Body::SnapshotReply { held, refused: Some(_), .. } => {
+            cite!("§7", "{from} has missed a chunk, and needs the snapshot from byte {held} on")
+        }
+        Body::Removed { at } if is.is_removed() => {
+            cite!(
+                "D 4.2.3",
+                "{id} is not a member as of the committed entry {at}: it starts no more elections"
+            )
+        }
+        Body::Removed { at } => {
+            cite!("D 4.1", "{id} leads, or has a configuration from after entry {at}")
+        }
         Body::SnapshotReply { .. } => cite!("§7", "{from} waits for the rest of the snapshot"),
         Body::RequestVote { .. } | Body::TimeoutNow | Body::NewerTerm => {
             cite!("§5.1", "{id} is in term {term}")
@@ -289,7 +304,7 @@ fn of_message(was: &Raft, from: NodeId, message: &Message, after: &Server) -> Re
 
 /// Explains why a leader advances commitIndex.
 fn of_commit(leader: &Server) -> Reason {
-    let raft = &leader.raft;
+    let raft = leader.raft();
     let (id, commit, voters) = (raft.id(), raft.commit(), raft.membership().voters());
     let has = |voter: &NodeId| match raft.role() {
         Role::Leader { own_match, .. } if *voter == id => *own_match >= commit,
@@ -320,7 +335,11 @@ fn of_tick(was: &Raft, tick: Tick, output: &StepOutput) -> Reason {
     match tick {
         Tick::Election => cite!("§5.2", "{id} has not heard from a leader for an election timeout"),
         Tick::Heartbeat => cite!("§5.2", "followers that hear from no leader start an election"),
-        Tick::Retry | Tick::RetryUnsent => cite!("§5.3", "messages can be lost"),
+        Tick::Retry => cite!("§5.3", "messages can be lost"),
+        Tick::Announce => cite!("§5.3", "no new entries carry the commit to the followers"),
+        Tick::Store => cite!("§7", "{id} has received the whole snapshot"),
+        Tick::FailSnapshot => Reason::plain("disks can be full"),
+        Tick::Group => Reason::plain("inputs can arrive together"),
         Tick::Contact => cite!("D 4.2.3", "no message arrived for the minimum election timeout"),
         Tick::Quorum => cite!("D 6.2", "a leader without a majority must step down"),
         Tick::Transfer(_) | Tick::Change(_) => Reason::plain("an operator asked for it"),
@@ -373,10 +392,15 @@ fn describe_tick(id: NodeId, tick: Tick) -> (Kind, String) {
     match tick {
         Tick::Election => (Kind::Timeout, format!("the election timer of {id} fires")),
         Tick::Heartbeat => (Kind::Timeout, format!("{id} sends heartbeats")),
-        Tick::Retry | Tick::RetryUnsent => (Kind::Timeout, format!("{id} sends again")),
+        Tick::Retry => (Kind::Timeout, format!("{id} sends again")),
+        Tick::Announce => (Kind::Timeout, format!("{id} tells its followers of a commit")),
+        Tick::Store => (Kind::Disk, format!("the disk of {id} finishes the snapshot that it has received")),
+        Tick::FailSnapshot => (Kind::Disk, format!("{id} fails to write a snapshot")),
+        Tick::Group => (Kind::Other, format!("{id} will handle its next two inputs together")),
         Tick::Contact => (Kind::Timeout, format!("{id} loses contact with the leader")),
         Tick::Quorum => (Kind::Timeout, format!("{id} checks whether it hears from a majority")),
         Tick::Abandon => (Kind::Timeout, format!("{id} abandons the leadership transfer")),
+        Tick::Transfer(to) if to == id => (Kind::Client, format!("an operator asks {id} to stay leader")),
         Tick::Transfer(to) => (Kind::Client, format!("an operator transfers leadership from {id} to {to}")),
         Tick::Change(change) => (Kind::Client, format!("an operator asks {id} to {}", change.change())),
         Tick::Propose => (Kind::Client, format!("a client sends a command to {id}")),

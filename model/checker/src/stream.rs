@@ -22,7 +22,7 @@ impl Execution {
             schema: SCHEMA.to_string(),
             title: title.to_string(),
             summary: vec![title.to_string()],
-            servers: self.initial.servers().iter().map(|server| server.raft.id().to_string()).collect(),
+            servers: self.initial.servers().iter().map(|server| server.raft().id().to_string()).collect(),
             initial: self.states(&self.initial),
             ..Stream::default()
         };
@@ -81,8 +81,8 @@ impl Execution {
         }
         event.mark = match input {
             model::Event::Fault(_) => Some(Mark::Fault),
-            _ if is.raft.is_leader() && !was.raft.is_leader() => Some(Mark::Election),
-            _ => old.values().all(|other| other.commit < is.raft.commit().0).then_some(Mark::Commit),
+            _ if is.raft().is_leader() && !was.raft().is_leader() => Some(Mark::Election),
+            _ => old.values().all(|other| other.commit < is.raft().commit().0).then_some(Mark::Commit),
         };
         event
     }
@@ -113,7 +113,7 @@ impl Execution {
         let named = |server: &Server| {
             let mut shown = recent_state(server, usize::MAX, self.describe);
             shown.disk.log = server.disk.log.to_string();
-            (server.raft.id().to_string(), shown)
+            (server.raft().id().to_string(), shown)
         };
         state.servers().into_iter().map(named).collect()
     }
@@ -136,7 +136,7 @@ pub fn recent_state(
     entries_max: usize,
     describe: impl Fn(&Command) -> (EntryKind, String),
 ) -> ServerState {
-    let raft = &server.raft;
+    let raft = server.raft();
     let name = |id: NodeId| id.to_string();
     let votes = match raft.role() {
         core::Role::PreCandidate { votes } | core::Role::Candidate { votes } => {
@@ -232,7 +232,9 @@ fn label(body: &Body) -> String {
         },
         Body::AppendReply { answer: AppendResult::Accepted { matched }, .. } => format!("has {matched}"),
         Body::AppendReply { answer: AppendResult::Rejected { .. }, .. } => "rejected".to_string(),
-        Body::InstallSnapshot { last, .. } => format!("snapshot {}", last.index),
+        Body::InstallSnapshot(chunk) => format!("snapshot {}", chunk.last.index),
+        Body::SnapshotReply { refused: Some(_), .. } => "chunk missed".to_string(),
+        Body::Removed { .. } => "removed".to_string(),
         Body::SnapshotReply { .. } => "next chunk".to_string(),
         Body::TimeoutNow => "take over".to_string(),
         Body::NewerTerm => "newer term".to_string(),

@@ -189,6 +189,7 @@ fn every_property_is_violated_by_some_trace() {
         "replies are true",
         "growth is bounded",
         "lost entries are sent again",
+        "leadership is stable",
         "the latest configuration is in use",
     ];
     for property in Property::all() {

@@ -6,10 +6,12 @@
 use std::fmt;
 use std::str::FromStr;
 
-use raftlab_core::{Config, Features, Index, Lease, NodeId, ReadMode, Rule, Span, Term, Voters};
+use raftlab_core::{
+    Compaction, Config, DiskIo, Entry, Features, Index, Lease, Limits, NodeId, Options, ReadMode, Rule, Span,
+    Term, Voters,
+};
 
 use crate::listed::listed;
-use crate::snapshot::ENTRY_BYTES;
 
 /// Limits of a search: the size of its world, how often each event may happen in one execution, at all servers
 /// together, and the features of the servers.
@@ -36,6 +38,10 @@ pub struct Bounds {
     /// Maximum number of retry rounds: AppendEntries to lagging followers. A network that duplicates messages needs
     /// none.
     pub max_retries: u32,
+    /// Maximum number of times that a commit timer fires: empty AppendEntries to followers that lack only commitIndex.
+    pub max_announcements: u32,
+    /// Maximum number of times that a server handles two inputs with one output.
+    pub max_groups: u32,
     /// Maximum number of crashes. A restart follows each crash at once.
     pub max_crashes: u32,
     /// Maximum number of faults that only a host bug causes, such as a damaged disk or a failed write.
@@ -46,6 +52,13 @@ pub struct Bounds {
     pub max_config_changes: u32,
     /// Maximum number of snapshots that servers take of their own state.
     pub max_compactions: u32,
+    /// True if a server takes a snapshot when its driver asks for one, which is after every entry. Otherwise it takes
+    /// one at any time.
+    pub automatic_compaction: bool,
+    /// Maximum number of snapshots that a server fails to write.
+    pub max_failed_snapshots: u32,
+    /// Maximum number of entries that a leader keeps behind its snapshot for a follower.
+    pub max_kept: u32,
     /// Maximum number of reads.
     pub max_reads: u32,
     /// Maximum reading of each clock, in ticks. Clocks run only if leases are used.
@@ -56,8 +69,17 @@ pub struct Bounds {
     pub max_entries: usize,
     /// Maximum number of entries in one snapshot chunk. Snapshots of the model consist of the applied entries.
     pub max_chunk: usize,
+    /// Maximum size of a follower's window, in entries. At this many unacknowledged ones, in messages or in chunks, the
+    /// leader stops sending. A configuration is larger than other entries, and may count as two.
+    pub max_window: usize,
+    /// Size of the window at first and after losses, from which it grows. `None` for a constant window.
+    pub min_window: Option<usize>,
     /// Moment at which writes become durable.
     pub disk: Disk,
+    /// Behavior of a leader while its own disk writes.
+    pub disk_io: DiskIo,
+    /// True if the state machine survives a crash, and tells the driver at the restart what it has applied.
+    pub durable_state_machine: bool,
     /// True to explore without the reductions that rely on a correct server: messages that a correct server would
     /// ignore from now on stay in the network, and a follower handles events while its disk writes. Such a world is much
     /// larger, but also finds the bugs that the reductions could hide. A removed server may return only here.
@@ -85,16 +107,20 @@ pub const FEATURES: [(&str, Feature); 3] = [
 type Limit = fn(&mut Bounds) -> &mut u32;
 
 /// Limits that are 0 by default, by their names in the text form.
-const LIMITS: [(&str, Limit); 12] = [
+const LIMITS: [(&str, Limit); 16] = [
     ("proposals", |bounds| &mut bounds.max_proposals),
     ("resends", |bounds| &mut bounds.max_resends),
     ("heartbeats", |bounds| &mut bounds.max_heartbeats),
     ("retries", |bounds| &mut bounds.max_retries),
+    ("announcements", |bounds| &mut bounds.max_announcements),
+    ("groups", |bounds| &mut bounds.max_groups),
     ("crashes", |bounds| &mut bounds.max_crashes),
     ("faults", |bounds| &mut bounds.max_faults),
     ("transfers", |bounds| &mut bounds.max_transfers),
     ("changes", |bounds| &mut bounds.max_config_changes),
     ("compactions", |bounds| &mut bounds.max_compactions),
+    ("failed snapshots", |bounds| &mut bounds.max_failed_snapshots),
+    ("kept entries", |bounds| &mut bounds.max_kept),
     ("reads", |bounds| &mut bounds.max_reads),
     ("clock ticks", |bounds| &mut bounds.max_ticks),
     ("skew", |bounds| &mut bounds.max_skew),
@@ -150,7 +176,16 @@ impl Default for Bounds {
             max_skew: 0,
             max_entries: 1,
             max_chunk: 1,
+            max_announcements: 0,
+            max_groups: 0,
+            automatic_compaction: false,
+            max_failed_snapshots: 0,
+            max_kept: 0,
+            max_window: 1,
+            min_window: None,
             disk: Disk::Atomic,
+            disk_io: DiskIo::Parallel,
+            durable_state_machine: false,
             unreduced: false,
             network: NetworkKind::Set,
             features: Features::default(),
@@ -174,20 +209,37 @@ impl Bounds {
     ///
     /// # Panics
     ///
-    /// If `id` is not in [`ids`](Bounds::ids), or if `max_entries` or `max_chunk` is 0.
+    /// If `id` is not in [`ids`](Bounds::ids), or if a message, a chunk or a window can hold nothing.
     pub fn config(&self, id: NodeId, without: Option<Rule>) -> Config {
         let voters = self.voters();
-        let config = if voters.contains(id) {
-            Config::new(id, voters, self.max_entries)
-        } else {
-            Config::joining(id, self.max_entries)
-        };
-        let config = config.and_then(|config| config.with_max_chunk(self.max_chunk * ENTRY_BYTES));
+        let config = if voters.contains(id) { Config::new(id, voters) } else { Ok(Config::joining(id)) };
+        let config = config.and_then(|config| config.with_limits(self.limits()));
         let config = config.expect("valid bounds give a valid configuration").with(self.features);
         match without {
             Some(rule) => config.without(rule),
             None => config,
         }
+    }
+
+    /// Returns the limits of the core, which counts bytes.
+    fn limits(&self) -> Limits {
+        let bytes = |entries: usize| entries as u64 * Entry::OVERHEAD_BYTES;
+        Limits {
+            message_entries: self.max_entries,
+            message_bytes: u64::MAX,
+            chunk_bytes: bytes(self.max_chunk),
+            window_bytes_min: bytes(self.min_window.unwrap_or(self.max_window)),
+            window_bytes_max: bytes(self.max_window),
+            // A command of the model has two bytes.
+            kept_bytes: u64::from(self.max_kept) * (Entry::OVERHEAD_BYTES + 2),
+        }
+    }
+
+    /// Returns the settings of a driver whose state machine has applied the entries up to `applied`. It has no deadlines:
+    /// timers fire at any time.
+    pub fn options(&self, applied: Index) -> Options {
+        let compaction = self.automatic_compaction.then_some(Compaction::Entries(1));
+        Options { timing: None, seed: 0, disk_io: self.disk_io, compaction, applied }
     }
 
     /// Returns whether a server in this term may start an election.
@@ -229,6 +281,12 @@ impl Bounds {
             Bounds { max_timeouts: Some(0), .. } => Some("0 timeouts: no election can start"),
             Bounds { max_chunk: 0, .. } => Some("0 entries per chunk: no snapshot can be sent"),
             Bounds { max_entries: 0, .. } => Some("0 entries per message: nothing can be replicated"),
+            Bounds { max_window: 0, .. } | Bounds { min_window: Some(0), .. } => {
+                Some("a window of 0 entries: nothing can be replicated")
+            }
+            Bounds { min_window: Some(min), max_window, .. } if min > max_window => {
+                Some("the first window is larger than the largest one")
+            }
             _ => None,
         }
     }
@@ -252,11 +310,21 @@ impl fmt::Display for Bounds {
         for (name, entries) in sizes.into_iter().filter(|(_, entries)| *entries != 1) {
             write!(f, " · entries per {name} <= {entries}")?;
         }
-        if self.disk == Disk::Buffered {
-            f.write_str(" · buffered disk")?;
+        if self.max_window != 1 {
+            write!(f, " · window <= {}", self.max_window)?;
         }
-        if self.unreduced {
-            f.write_str(" · unreduced")?;
+        if let Some(entries) = self.min_window {
+            write!(f, " · first window <= {entries}")?;
+        }
+        let switches = [
+            ("automatic compaction", self.automatic_compaction),
+            ("buffered disk", self.disk == Disk::Buffered),
+            ("inline writes", self.disk_io == DiskIo::Inline),
+            ("durable state machine", self.durable_state_machine),
+            ("unreduced", self.unreduced),
+        ];
+        for (name, _) in switches.into_iter().filter(|(_, is_on)| *is_on) {
+            write!(f, " · {name}")?;
         }
         let mut features = self.features;
         for (name, feature) in FEATURES {
@@ -329,6 +397,10 @@ impl Bounds {
                 "timeouts" => self.max_timeouts = Some(limit.parse().ok()?),
                 "entries per message" => self.max_entries = limit.parse().ok().filter(|n| *n > 0)?,
                 "entries per chunk" => self.max_chunk = limit.parse().ok().filter(|n| *n > 0)?,
+                "window" => self.max_window = limit.parse().ok().filter(|n| *n > 0)?,
+                "first window" => {
+                    self.min_window = Some(limit.parse().ok().filter(|n| (1..=self.max_window).contains(n))?);
+                }
                 _ => {
                     let (_, field) = LIMITS.iter().find(|(known, _)| *known == name)?;
                     *field(self) = limit.parse().ok()?;
@@ -346,6 +418,12 @@ impl Bounds {
             self.restart_reads = Some(Reads::parse(reads)?);
         } else if part == "buffered disk" {
             self.disk = Disk::Buffered;
+        } else if part == "automatic compaction" {
+            self.automatic_compaction = true;
+        } else if part == "inline writes" {
+            self.disk_io = DiskIo::Inline;
+        } else if part == "durable state machine" {
+            self.durable_state_machine = true;
         } else if part == "unreduced" {
             self.unreduced = true;
         } else if let Some((_, feature)) = FEATURES.iter().find(|(name, _)| *name == part) {

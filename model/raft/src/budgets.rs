@@ -32,7 +32,7 @@ type Limit = fn(&Bounds) -> u32;
 
 /// Kinds of actions that are limited by a plain counter, each with its limit. A kind's position in this list is also
 /// the position of its counter in the budgets.
-const COUNTED: [(Kind, Limit); 11] = [
+const COUNTED: [(Kind, Limit); 14] = [
     (Kind::Timeout, |bounds| bounds.max_timeouts.unwrap_or(0)),
     (Kind::Propose, |bounds| bounds.max_proposals),
     (Kind::Heartbeat, |bounds| bounds.max_heartbeats),
@@ -44,6 +44,9 @@ const COUNTED: [(Kind, Limit); 11] = [
     (Kind::Change, |bounds| bounds.max_config_changes),
     (Kind::Compact, |bounds| bounds.max_compactions),
     (Kind::Resend, |bounds| bounds.max_resends),
+    (Kind::Announce, |bounds| bounds.max_announcements),
+    (Kind::FailSnapshot, |bounds| bounds.max_failed_snapshots),
+    (Kind::Group, |bounds| bounds.max_groups),
 ];
 const FAULTS: usize = 5;
 const READS: usize = 7;
@@ -76,7 +79,6 @@ pub(crate) fn cause(bounds: &Bounds, action: &Action) -> Option<usize> {
     let position = |id| usize::from(id);
     match action {
         ActorModelAction::Timeout(_, Tick::Election) if bounds.max_timeouts.is_none() => None,
-        ActorModelAction::Timeout(_, Tick::RetryUnsent) => None,
         ActorModelAction::Timeout(id, Tick::Clock) => Some(CLOCKS + position(*id)),
         ActorModelAction::Timeout(_, Tick::Read(known)) => {
             Some(READS_KNOWING + usize::try_from(known.0).unwrap_or(usize::MAX / 2))

@@ -3,7 +3,7 @@
 //! Removing them from the network loses no state of the servers, and makes the state space smaller by orders of
 //! magnitude. `tests/dead.rs` checks that they really have no effect.
 
-use raftlab_core::{AppendResult, Body, Message, NodeId, Progress, Raft, Reads, Role, Round, Rule};
+use raftlab_core::{AppendResult, Body, Flow, Message, NodeId, Progress, Raft, Reads, Role, Round, Rule};
 
 use crate::host_bug::HostBug;
 use crate::server::Server;
@@ -15,10 +15,16 @@ use crate::weakening::Weakening;
 /// per term, and matchIndex only grows while a leader is in office. Weakenings that break one of these make this
 /// function unsound ([`is_sound_for`]).
 ///
+/// nextIndex is not such a reason. A leader ignores a rejection whose `prev` is not below nextIndex, but pipelining moves
+/// nextIndex past it again before anything is acknowledged. So a rejection dies only when matchIndex has reached `prev`,
+/// or is bound to: a transfer ends only when the follower has all that the leader has compacted.
+///
+/// `Removed` never dies, because a restart makes a server forget it.
+///
 /// A crash can lose a term that is not on disk yet. A message is therefore never dead if its term is higher than the
 /// one on disk.
 pub fn is_dead(server: &Server, from: NodeId, message: &Message) -> bool {
-    let receiver = &server.raft;
+    let receiver = server.raft();
     let (theirs, ours) = (message.term, receiver.term());
     if theirs > server.disk.term {
         return false;
@@ -33,7 +39,8 @@ pub fn is_dead(server: &Server, from: NodeId, message: &Message) -> bool {
         Body::RequestVote { .. }
         | Body::PreVote { .. }
         | Body::AppendEntries { .. }
-        | Body::InstallSnapshot { .. }
+        | Body::InstallSnapshot(_)
+        | Body::Removed { .. }
         | Body::TimeoutNow => false,
         Body::NewerTerm => theirs <= ours,
         Body::VoteReply { granted } => {
@@ -45,16 +52,19 @@ pub fn is_dead(server: &Server, from: NodeId, message: &Message) -> bool {
         // A granted pre-vote stays useful for the whole term: the server may start another pre-vote in it.
         Body::PreVoteReply { asked, granted } => !granted || *asked < ours.min(server.disk.term),
         // The follower's progress in receiving a snapshot may go back. The reply is dead once the follower has the
-        // whole snapshot, or the leader has a newer one.
-        Body::SnapshotReply { last, .. } => is_outdated(&|progress| {
-            last.index < receiver.log().base().index || progress.match_index >= last.index
+        // whole snapshot, or the leader has a newer one. A report of no bytes is never news.
+        Body::SnapshotReply { last, held, refused } => is_outdated(&|progress| {
+            let is_empty = *held == 0 && refused.is_none();
+            is_empty || last.index < receiver.log().base().index || progress.match_index >= last.index
         }),
         // A heartbeat round may be waiting for this reply. No round starts twice.
         Body::AppendReply { round, .. } if theirs == ours && awaits(receiver, from, *round) => false,
         Body::AppendReply { answer, .. } => is_outdated(&|progress| match *answer {
             AppendResult::Accepted { matched } => matched <= progress.match_index,
             AppendResult::Rejected { prev, .. } => {
-                prev <= progress.match_index || prev >= progress.next_index
+                let first_known = receiver.kept().unwrap_or(receiver.log()).base().index;
+                prev <= progress.match_index
+                    || matches!(progress.flow, Flow::Snapshot { .. }) && prev <= first_known
             }
         }),
     }
@@ -83,6 +93,8 @@ pub fn is_sound_for(weakening: Option<Weakening>) -> bool {
                 | Rule::TermNotOfSnapshot
                 // If a snapshot lacks the configuration, a leader may start over with a server that it had removed.
                 | Rule::SnapshotHoldsConfig
+                // A transfer may end before the follower has all that the leader has compacted.
+                | Rule::SnapshotUpToItsEnd
         ),
         // If a disk loses terms, or a rejection is mistaken for an acknowledgement, dead messages have an effect
         // again.

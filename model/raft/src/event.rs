@@ -29,11 +29,10 @@ pub enum Tick {
     Election,
     /// The heartbeat timer fires.
     Heartbeat,
-    /// The retry timer fires.
+    /// The retry timers of all followers fire.
     Retry,
-    /// The retry timer fires, and the leader has entries for a follower that it has not sent yet. Does not count
-    /// against `max_retries`: this core sends entries at once, but a correct leader may also wait for its timer.
-    RetryUnsent,
+    /// The commit timer fires: the leader tells its followers of a commit.
+    Announce,
     /// The leader-contact timer fires: no message from the leader for the minimum election timeout.
     Contact,
     /// The leader checks whether it still hears from a majority (check-quorum).
@@ -46,6 +45,10 @@ pub enum Tick {
     Change(Reconfiguration),
     /// The server takes a snapshot and compacts its log.
     Compact,
+    /// A snapshot that the server has received becomes durable.
+    Store,
+    /// The server cannot write the snapshot that it has received, or that it is taking.
+    FailSnapshot,
     /// A client proposes a command.
     Propose,
     /// A client that got no response retries its command. The index is that of the command in the leader's log.
@@ -60,6 +63,8 @@ pub enum Tick {
     Clock,
     /// The disk finishes all pending writes.
     Sync,
+    /// The host will pass in its next two inputs before it takes an output.
+    Group,
     /// The server grants a vote that it checked earlier. Caused only by a host bug.
     Grant,
 }
@@ -157,13 +162,16 @@ impl Tick {
             Tick::Election => "timeout",
             Tick::Heartbeat => "heartbeat",
             Tick::Retry => "retry",
-            Tick::RetryUnsent => "retry-unsent",
+            Tick::Announce => "announce",
             Tick::Contact => "lose-contact",
             Tick::Quorum => "check-quorum",
             Tick::Transfer(_) => "transfer",
             Tick::Abandon => "abandon-transfer",
             Tick::Change(_) => "change",
             Tick::Compact => "compact",
+            Tick::Store => "store",
+            Tick::FailSnapshot => "fail-snapshot",
+            Tick::Group => "group",
             Tick::Propose => "propose",
             Tick::Resend(_) => "resend",
             Tick::Read(_) => "read",

@@ -124,8 +124,11 @@ impl HostBug {
             {
                 *prev = end;
             }
-            (HostBug::PrevZeroAlwaysAccepted, Body::InstallSnapshot { .. }) => {
-                let entries = raft.log().after(raft.log().base().index, raft.config().max_entries()).to_vec();
+            (HostBug::PrevZeroAlwaysAccepted, Body::InstallSnapshot(_)) => {
+                let entries = raft
+                    .log()
+                    .after(raft.log().base().index, raft.config().limits().message_entries)
+                    .to_vec();
                 message.body = Body::AppendEntries {
                     prev: LogId::ZERO,
                     entries,

@@ -24,7 +24,7 @@
 //! |---|---|
 //! | `event.rs` | the events: messages, timers, client requests, faults |
 //! | `server.rs` | the state of a server: core, disk, ghost variables |
-//! | `adapter.rs` | one step of a server, and the stateright actor around it |
+//! | `adapter.rs`, `adapter/` | one step of a server: the host around the core's `Driver`, and the stateright actor around it |
 //! | `state.rs` | the state of the whole cluster, and the stateright model |
 //! | `bounds.rs`, `budgets.rs` | how large the world is; what has been used up of these limits |
 //! | `state_machine.rs`, `snapshot.rs` | the replicated state machine with its client sessions; its state as bytes |
@@ -79,8 +79,10 @@ pub use property::{
     Phase, Property, SESSIONS, Schedule,
 };
 pub use raftlab_explorer::{catch_panic, panic_message};
-pub use server::{AppliedHistory, Clock, CommitQuorum, Ghosts, Observed, Server, StaleRead, StepViolation};
-pub use snapshot::{ENTRY_BYTES, decode as decode_state, encode as encode_state};
+pub use server::{
+    AppliedHistory, Clock, CommitQuorum, Ghosts, Group, Observed, Server, StaleRead, StepViolation,
+};
+pub use snapshot::{ENTRY_BYTES, Received, decode as decode_state, encode as encode_state};
 pub use state::{RaftModel, Setup, State, at, label};
 pub use state_machine::{StateMachine, value};
 pub use symmetry::Renaming;

@@ -25,6 +25,8 @@ listed! {
         Heartbeat = "heartbeat",
         /// A leader resends entries.
         Retry = "retry",
+        /// A leader tells its followers of a commit.
+        Announce = "announce",
         /// A follower's leader-contact timer fires.
         Contact = "lose-contact",
         /// A leader checks whether it still hears from a majority.
@@ -37,6 +39,10 @@ listed! {
         Change = "change",
         /// A server takes a snapshot and compacts its log.
         Compact = "compact",
+        /// A received snapshot becomes durable.
+        Store = "store",
+        /// A snapshot cannot be written.
+        FailSnapshot = "fail-snapshot",
         /// A client proposes a command.
         Propose = "propose",
         /// A client retries a command.
@@ -47,6 +53,8 @@ listed! {
         Clock = "tick",
         /// A disk finishes its pending writes.
         Sync = "sync",
+        /// A host handles two inputs with one output.
+        Group = "group",
         /// A vote that was checked earlier is granted.
         Grant = "grant",
         /// A server crashes and restarts.
@@ -79,7 +87,12 @@ impl Kind {
             ActorModelAction::Drop(_) => Kind::Lose,
             ActorModelAction::Timeout(_, Tick::Election) => Kind::Timeout,
             ActorModelAction::Timeout(_, Tick::Heartbeat) => Kind::Heartbeat,
-            ActorModelAction::Timeout(_, Tick::Retry | Tick::RetryUnsent) => Kind::Retry,
+            ActorModelAction::Timeout(_, Tick::Retry) => Kind::Retry,
+            ActorModelAction::Timeout(_, Tick::Announce) => Kind::Announce,
+            ActorModelAction::Timeout(_, Tick::Store) => Kind::Store,
+            ActorModelAction::Timeout(_, Tick::FailSnapshot) => Kind::FailSnapshot,
+            ActorModelAction::Timeout(_, Tick::Group) => Kind::Group,
+
             ActorModelAction::Timeout(_, Tick::Contact) => Kind::Contact,
             ActorModelAction::Timeout(_, Tick::Quorum) => Kind::Quorum,
             ActorModelAction::Timeout(_, Tick::Transfer(_)) => Kind::Transfer,
@@ -122,7 +135,11 @@ impl Kind {
             Kind::Resend => bounds.max_resends > 0,
             Kind::Sync => bounds.disk == Disk::Buffered,
             Kind::Crash => bounds.max_crashes > 0,
-            Kind::Grant | Kind::Fault => false,
+            Kind::Announce => bounds.max_announcements > 0,
+            Kind::FailSnapshot => bounds.max_failed_snapshots > 0,
+            Kind::Group => bounds.max_groups > 0,
+            // Not every world with snapshots sends one.
+            Kind::Store | Kind::Grant | Kind::Fault => false,
         }
     }
 }

@@ -3,6 +3,7 @@
 //! Each property is written once. All search engines check it, and so does the replay of journals from real processes.
 
 mod compaction;
+mod flow;
 mod interface;
 mod liveness;
 mod membership;
@@ -197,6 +198,18 @@ pub const PROPERTIES: &[Property] = &[
         check: Check::Core(interface::requests_are_answered),
     },
     Property {
+        name: "windows are respected",
+        section: "D 10.2.2",
+        statement: "a leader counts the bytes that a follower has not acknowledged, and sends more only while they do not fill its window",
+        check: Check::Core(flow::windows_are_respected),
+    },
+    Property {
+        name: "needed entries are kept",
+        section: "D 5.1",
+        statement: "a leader keeps entries behind its snapshot, within the limit, so that a follower that lags a little needs no snapshot",
+        check: Check::Core(flow::needed_entries_are_kept),
+    },
+    Property {
         name: NO_GROWTH,
         section: "raftlab-core",
         statement: "terms, logs and heartbeat rounds grow only with the causes that the bounds limit, so the search ends",
@@ -345,7 +358,7 @@ impl Property {
 /// Returns the pairs that [`Check::Pair`] reads.
 fn pairs<'a>(servers: &'a [&'a Server]) -> impl Iterator<Item = (Observed<'a>, Observed<'a>)> {
     servers.iter().flat_map(|a| {
-        let others = servers.iter().filter(|b| b.raft.id() != a.raft.id() || servers.len() == 1);
+        let others = servers.iter().filter(|b| b.raft().id() != a.raft().id() || servers.len() == 1);
         others.map(|b| (a.observed(), b.observed()))
     })
 }

@@ -6,25 +6,29 @@ use std::fmt;
 use std::hash::{Hash, Hasher};
 
 use raftlab_core::{
-    DiskQueue, Durable, Effects, Entry, Index, Membership, Message, NodeId, Payload, Raft, ReadAt, Role,
+    Batch, Driver, Durable, Effects, Entry, Index, Membership, Message, NodeId, Payload, Raft, ReadAt, Role,
     Snapshot, Term, Voters, Write,
 };
 
 use crate::host_bug::HostBug;
-use crate::snapshot;
+use crate::snapshot::{self, Received};
 use crate::state_machine::StateMachine;
 
 /// The state of one server of the model.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Server {
-    /// Core, as the process holds it in memory.
-    pub raft: Raft,
+    /// Core with the effects that wait for the disk, as the process holds them in memory.
+    pub driver: Driver,
     /// Contents of the disk: the replay of all synced writes, never a copy of the core's own state.
     pub disk: Durable,
     /// Batch that the disk is writing. Always `None` on an atomic disk.
-    pub writing: Option<Effects>,
-    /// Effects that wait for the next batch of disk writes. Real servers use the same queue type.
-    pub queue: DiskQueue,
+    pub writing: Option<Batch>,
+    /// Bytes of a leader's snapshot that have arrived.
+    pub received: Received,
+    /// Last index of the snapshot that the driver has asked for, while the server takes it.
+    pub saving: Option<Index>,
+    /// Progress of a group of inputs that share one output.
+    pub group: Group,
     /// Index of the last entry applied since the process started.
     pub applied: Index,
     /// State machine. Absent unless clients may retry commands ([`Bounds::max_resends`](crate::Bounds::max_resends)).
@@ -40,6 +44,17 @@ pub struct Server {
     pub proposed: u32,
     /// First property that a step of this server violated. The server takes no further step.
     pub violation: Option<StepViolation>,
+}
+
+/// Progress of a group of two inputs, after which the host takes one output for both.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Group {
+    /// The host takes an output after each input.
+    None,
+    /// The next input is the first of a group.
+    Empty,
+    /// The next input is the second of a group.
+    Started,
 }
 
 /// A server's clock in ticks, and what the host derives from it. It keeps running across crashes.
@@ -81,9 +96,6 @@ pub struct Ghosts {
     pub commit_quorums: Vec<CommitQuorum>,
     /// An entry that was applied twice, out of order, or in place of a different one.
     pub misapplied: Option<Entry>,
-    /// True if a leader has entries for a follower that only its retry timer will send. Always false with a core that
-    /// sends them at once.
-    pub has_unsent: bool,
     /// Number of reads answered.
     pub reads_answered: u32,
     /// First stale read.
@@ -161,23 +173,47 @@ impl Hash for StepViolation {
 }
 
 impl Server {
+    /// Creates a server with this driver and this disk. It has applied nothing, and its ghost variables are empty.
+    pub fn new(driver: Driver, disk: Durable) -> Server {
+        Server {
+            driver,
+            disk,
+            writing: None,
+            received: Received::default(),
+            saving: None,
+            group: Group::None,
+            applied: Index(0),
+            machine: None,
+            ghosts: Ghosts::default(),
+            postponed: None,
+            clock: Clock::default(),
+            proposed: 0,
+            violation: None,
+        }
+    }
+
+    /// Returns the core.
+    pub fn raft(&self) -> &Raft {
+        self.driver.raft()
+    }
+
     /// Returns the view that properties read.
     pub fn observed(&self) -> Observed<'_> {
-        let Server { raft, disk, ghosts, applied, machine, .. } = self;
-        let machine = machine.as_ref();
+        let Server { driver, disk, ghosts, applied, machine, .. } = self;
+        let (raft, machine) = (driver.raft(), machine.as_ref());
         let (after, is_synced) = (Index(0), self.is_synced());
         Observed { raft, disk, ghosts, applied: *applied, machine, after, is_synced, history: None }
     }
 
     /// Returns whether the disk has finished everything, so that a crash loses no write.
     pub fn is_synced(&self) -> bool {
-        self.writing.is_none()
+        self.unsynced().next().is_none()
     }
 
     /// Returns the writes that the disk has not finished, in order. A crash can keep some of the first ones, but none
     /// that still wait for the next batch.
     pub fn unsynced(&self) -> impl Iterator<Item = &Write> {
-        self.writing.iter().chain(self.queue.waiting()).flat_map(Effects::writes)
+        self.driver.unsynced().flat_map(Effects::writes)
     }
 
     /// Applies entries to the state machine.
@@ -202,7 +238,7 @@ impl Server {
     /// Replaces the state machine with the contents of a snapshot. `machine` is an empty state machine to fill, if the
     /// servers have one.
     pub fn restore(&mut self, snapshot: &Snapshot, machine: Option<StateMachine>, host: Option<HostBug>) {
-        let given = snapshot::decode(&snapshot.state);
+        let given = snapshot::decode(&snapshot.reference);
         self.machine = machine.map(|machine| machine.restored(&given, host));
         let known = self.ghosts.applied.len().min(given.len());
         if let Some(at) = (0..known).find(|at| self.ghosts.applied[*at] != given[*at]) {
@@ -214,10 +250,10 @@ impl Server {
 
     /// Records the current term for all entries that the server has learned to be committed since the last call.
     pub fn note_committed(&mut self) {
-        let commit = usize::try_from(self.raft.commit().0).unwrap_or(usize::MAX);
+        let commit = usize::try_from(self.raft().commit().0).unwrap_or(usize::MAX);
         let known = self.ghosts.committed_in.len();
         let count = known.max(commit).max(self.ghosts.applied.len());
-        self.ghosts.committed_in.resize(count, self.raft.term());
+        self.ghosts.committed_in.resize(count, self.raft().term());
     }
 
     /// Answers a read from the state machine. A stale answer is recorded in the ghost variables.
@@ -240,7 +276,7 @@ impl Server {
     /// Describes what the state machine did since `before`, one line per command.
     pub fn executions_since(&self, before: &Server) -> Vec<String> {
         let (Some(was), Some(is)) = (&before.machine, &self.machine) else { return Vec::new() };
-        let id = self.raft.id();
+        let id = self.raft().id();
         let new = is.answered.get(was.answered.len()..).unwrap_or_default();
         let line = |(at, response): &(Index, Index)| {
             let entry = self.ghosts.applied_at(*at).map_or(at.to_string(), ToString::to_string);
@@ -335,17 +371,17 @@ impl Observed<'_> {
 impl fmt::Display for Server {
     /// Formats the server as one column of a trace. For example, `F 1 vote=n2 [1@1] commit=0` is a follower in term 1.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let role = match self.raft.role() {
+        let role = match self.raft().role() {
             Role::Follower { .. } => 'F',
             Role::PreCandidate { .. } => 'P',
             Role::Candidate { .. } => 'C',
             Role::Leader { .. } => 'L',
         };
-        write!(f, "{role} {}", self.raft.term())?;
-        if let Some(vote) = self.raft.voted_for().filter(|_| !self.raft.is_leader()) {
+        write!(f, "{role} {}", self.raft().term())?;
+        if let Some(vote) = self.raft().voted_for().filter(|_| !self.raft().is_leader()) {
             write!(f, " vote={vote}")?;
         }
-        write!(f, " {} commit={}", self.raft.log(), self.raft.commit())?;
+        write!(f, " {} commit={}", self.raft().log(), self.raft().commit())?;
         if !self.is_synced() {
             write!(f, " unsynced={}", self.unsynced().count())?;
         }

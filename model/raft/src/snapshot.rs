@@ -2,22 +2,95 @@
 //!
 //! The encoded state is the list of all applied entries, each in the same number of bytes. A snapshot is therefore
 //! correct if and only if it contains exactly the entries of the log that it replaces, and properties can still read
-//! a log below its base.
+//! a log below its base. The bytes are their own [reference](Snapshot::reference).
 
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use raftlab_core::{Command, Entry, Index, Log, LogId, Membership, NodeId, Payload, Snapshot, Term, Voters};
+use raftlab_core::{
+    Chunk, ChunkToSend, Command, Entry, Index, Input, Log, LogId, Membership, Message, Names, NodeId,
+    Payload, Raft, Snapshot, Term, Voters,
+};
 
 use crate::state_machine::renamed_value;
 
 /// Size of an applied entry in a Raft snapshot: one byte each for the term and the kind of payload, four for the payload.
-/// The index follows from the position.
-pub const ENTRY_BYTES: usize = 6;
+/// The index follows from the position. The rest is padding, so that a window holds as many chunks as entries.
+#[expect(clippy::cast_possible_truncation, reason = "the constant is small")]
+pub const ENTRY_BYTES: usize = Entry::OVERHEAD_BYTES as usize;
 
 const NOOP: u8 = 0;
 const COMMAND: u8 = 1;
 const MEMBERSHIP: u8 = 2;
+
+/// The bytes of a leader's snapshots that a host holds for its core. A crash loses them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Received {
+    /// Bytes so far of the snapshot that is arriving.
+    part: Vec<u8>,
+    /// Snapshot that has arrived completely and is not durable yet, as one chunk.
+    whole: Option<Arc<Chunk>>,
+}
+
+impl Received {
+    /// Adds a chunk. Returns the inputs that follow for the core: a host answers in order, so an earlier snapshot is
+    /// completed first. The last chunk is answered by [`complete`](Received::complete).
+    pub(crate) fn add(&mut self, chunk: &Chunk) -> [Option<Input>; 2] {
+        let earlier = self.complete();
+        if chunk.offset == 0 {
+            self.part.clear();
+        }
+        self.part.extend_from_slice(&chunk.data);
+        if chunk.is_last() {
+            let data = std::mem::take(&mut self.part).into();
+            self.whole = Some(Chunk { offset: 0, data, ..chunk.clone() }.into());
+        }
+        [earlier, (!chunk.is_last()).then(|| chunk.stored())]
+    }
+
+    /// Returns whether a whole snapshot waits to become durable.
+    pub fn is_complete(&self) -> bool {
+        self.whole.is_some()
+    }
+
+    /// Returns the input that confirms the whole snapshot, if one waits.
+    pub(crate) fn complete(&mut self) -> Option<Input> {
+        self.whole.take().map(|whole| whole.completed(Arc::clone(&whole.data)))
+    }
+
+    /// Returns the input that abandons the whole snapshot, if one waits.
+    pub(crate) fn fail(&mut self) -> Option<Input> {
+        self.whole.take().map(|whole| whole.failed())
+    }
+
+    /// Drops the bytes of a transfer that the core has given up. They would only make equal states differ.
+    pub(crate) fn drop_unless_incoming(&mut self, raft: &Raft) {
+        if raft.incoming().is_none() {
+            self.part.clear();
+        }
+    }
+
+    pub(crate) fn renamed(&self, names: &impl Names) -> Received {
+        let whole = self.whole.as_ref().map(|whole| whole.renamed(names).into());
+        Received { part: names.state(&self.part).to_vec(), whole }
+    }
+}
+
+/// Takes a snapshot of the entries up to `through`, and returns the input that compacts the log with it.
+pub(crate) fn take(raft: &Raft, through: Index) -> Input {
+    let entries = whole(raft.snapshot().map(AsRef::as_ref), raft.log());
+    let state = encode(&entries[..entries.partition_point(|entry| entry.id.index <= through)]);
+    Input::Compact { through, length: state.len() as u64, reference: state.into() }
+}
+
+/// Reads a chunk from its snapshot, and returns the receiver and the message.
+pub(crate) fn read(chunk: &ChunkToSend) -> (NodeId, Message) {
+    let position = |bytes| usize::try_from(bytes).unwrap_or(usize::MAX);
+    // The snapshot of a recorded run is not its own reference. Its missing bytes count as no-ops.
+    let bytes =
+        chunk.snapshot.reference.iter().copied().skip(position(chunk.offset)).chain(std::iter::repeat(0));
+    (chunk.to, chunk.message(bytes.take(position(chunk.length)).collect()))
+}
 
 /// Encodes the state of a state machine that applied `entries`, starting at index 1.
 pub fn encode(entries: &[Entry]) -> Vec<u8> {
@@ -32,7 +105,7 @@ pub fn encode(entries: &[Entry]) -> Vec<u8> {
             }
         };
         let term = u8::try_from(entry.id.term.0).unwrap_or(u8::MAX);
-        [&[term, kind][..], &carried].concat()
+        [&[term, kind][..], &carried, &[0; ENTRY_BYTES - 6]].concat()
     };
     entries.iter().flat_map(encoded).collect()
 }
@@ -40,7 +113,7 @@ pub fn encode(entries: &[Entry]) -> Vec<u8> {
 /// Returns the entries that led to an encoded state.
 pub fn decode(state: &[u8]) -> Vec<Entry> {
     let decoded = |(at, bytes): (usize, &[u8])| {
-        let &[term, kind, a, b, c, d] = bytes else { return None };
+        let &[term, kind, a, b, c, d, ..] = bytes else { return None };
         let payload = match kind {
             NOOP => Payload::Noop,
             COMMAND => Payload::Command(command([a, b, c, d])),
@@ -108,7 +181,7 @@ pub fn whole<'a>(snapshot: Option<&Snapshot>, log: &'a Log) -> Cow<'a, [Entry]> 
     match snapshot {
         None => Cow::Borrowed(log.entries()),
         Some(snapshot) => {
-            let mut entries = decode(&snapshot.state);
+            let mut entries = decode(&snapshot.reference);
             entries.extend_from_slice(log.entries());
             Cow::Owned(entries)
         }

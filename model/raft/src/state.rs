@@ -134,8 +134,9 @@ impl RaftModel {
         let lossy =
             if setup.bounds.network == NetworkKind::Ordered { LossyNetwork::Yes } else { LossyNetwork::No };
         let actor = |id| ServerActor::new(id, &setup.bounds, setup.weakening, setup.focus);
-        let start = |id: NodeId| setup.start.iter().find(|server| server.raft.id() == id);
-        let last = setup.start.iter().map(|server| server.raft.log().last().index).max().unwrap_or(Index(0));
+        let start = |id: NodeId| setup.start.iter().find(|server| server.raft().id() == id);
+        let last =
+            setup.start.iter().map(|server| server.raft().log().last().index).max().unwrap_or(Index(0));
         let actors = setup.bounds.ids().map(|id| match start(id) {
             Some(server) => actor(id).starting_as(server.clone(), last),
             // Do not report endless growth: a search that continues a recorded run may start with long logs.
@@ -429,7 +430,7 @@ fn unordered<T: Hash>(all: impl Iterator<Item = (T, usize)>) -> (u64, u64) {
 impl fmt::Debug for State {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for server in self.servers() {
-            writeln!(f, "{}{}", server.raft, if server.is_synced() { "" } else { " unsynced" })?;
+            writeln!(f, "{}{}", server.raft(), if server.is_synced() { "" } else { " unsynced" })?;
         }
         for Envelope { src, dst, msg } in self.messages() {
             writeln!(f, "  {}", Sent { from: node(src), to: node(dst), message: msg })?;

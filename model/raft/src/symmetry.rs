@@ -52,9 +52,9 @@ impl Renaming {
     /// has to move to the position of its new name: see [`permuted`](Renaming::permuted).
     #[must_use]
     pub fn server(&self, server: &Server) -> Server {
-        let new = self.node(server.raft.id());
+        let new = self.node(server.raft().id());
         let [first, restarted] = &self.configs[usize::from(actor_id(new))];
-        let has_restarted = server.raft.config().features() == restarted.features();
+        let has_restarted = server.raft().config().features() == restarted.features();
         server.renamed(Arc::clone(if has_restarted { restarted } else { first }), self)
     }
 
@@ -141,10 +141,12 @@ impl Server {
     pub fn renamed(&self, config: Arc<Config>, names: &impl Names) -> Server {
         let postponed = self.postponed.as_ref();
         Server {
-            raft: self.raft.renamed(config, names),
+            driver: self.driver.renamed(config, names),
             disk: self.disk.renamed(names),
             writing: self.writing.as_ref().map(|batch| batch.renamed(names)),
-            queue: self.queue.renamed(names),
+            received: self.received.renamed(names),
+            saving: self.saving,
+            group: self.group,
             applied: self.applied,
             machine: self.machine.as_ref().map(|machine| machine.renamed(names)),
             ghosts: self.ghosts.renamed(names),
@@ -165,7 +167,6 @@ impl Ghosts {
             highest_commit: self.highest_commit,
             commit_quorums: self.commit_quorums.iter().map(|quorum| quorum.renamed(names)).collect(),
             misapplied: self.misapplied.as_ref().map(|entry| entry.renamed(names)),
-            has_unsent: self.has_unsent,
             reads_answered: self.reads_answered,
             stale: self.stale,
         }

@@ -1,55 +1,85 @@
 //! The text form of bounds: it is complete, and invalid text is rejected.
 
 use proptest::prelude::*;
-use raftlab_core::{Features, Lease, ReadMode, Span};
+use raftlab_core::{DiskIo, Features, Lease, ReadMode, Span};
 use raftlab_model::{Bounds, Disk, NetworkKind};
+
+fn any_reads() -> impl Strategy<Value = ReadMode> {
+    let lease = (any::<u64>(), any::<u64>());
+    let lease = lease.prop_map(|(promise, drift)| Lease { promise: Span(promise), drift: Span(drift) });
+    prop_oneof![Just(ReadMode::Index), Just(ReadMode::Log), lease.prop_map(ReadMode::Lease)]
+}
 
 fn any_bounds() -> impl Strategy<Value = Bounds> {
     let disk = prop_oneof![Just(Disk::Atomic), Just(Disk::Buffered)];
     let network = prop::sample::select(NetworkKind::ALL.to_vec());
     let causes = prop::array::uniform12(any::<u32>());
+    let window = (1_usize..=16).prop_flat_map(|max| (Just(max), prop::option::of(1..=max)));
+    let driver = (any::<[u32; 4]>(), any::<[bool; 3]>(), window);
     let servers = (1_usize..=9, prop::option::of(1_usize..=9));
     let size =
         (servers, any::<u64>(), prop::option::of(any::<u32>()), (1_usize..=u32::MAX as usize, 1_usize..=99));
     let features = any::<[bool; 3]>();
-    let lease = (any::<u64>(), any::<u64>());
-    let lease = lease.prop_map(|(promise, drift)| Lease { promise: Span(promise), drift: Span(drift) });
-    let reads = prop_oneof![Just(ReadMode::Index), Just(ReadMode::Log), lease.prop_map(ReadMode::Lease)];
-    let restart_reads = prop::option::of(reads.clone());
-    let features = (features, reads, restart_reads, any::<bool>());
-    (size, causes, disk, network, features).prop_map(|(size, causes, disk, network, features)| {
-        let (features, reads, restart_reads, unreduced) = features;
-        let [pre_vote, check_quorum, disregard_votes] = features;
-        let ((servers, initial_voters), max_term, max_timeouts, (max_entries, max_chunk)) = size;
-        let [max_proposals, max_heartbeats, max_retries, max_crashes, max_faults, ..] = causes;
-        let [.., max_compactions, max_resends, max_transfers, max_changes, max_reads, max_ticks, max_skew] =
-            causes;
-        Bounds {
-            servers,
-            initial_voters,
-            max_term,
-            max_timeouts,
-            max_proposals,
-            max_resends,
-            max_heartbeats,
-            max_retries,
-            max_crashes,
-            max_faults,
-            max_transfers,
-            max_config_changes: max_changes,
-            max_compactions,
-            max_reads,
-            max_ticks,
-            max_skew,
-            max_entries,
-            max_chunk,
-            disk,
-            unreduced,
-            network,
-            features: Features { pre_vote, check_quorum, disregard_votes, reads },
-            restart_reads,
-        }
-    })
+    let restart_reads = prop::option::of(any_reads());
+    let features = (features, any_reads(), restart_reads, any::<bool>());
+    (size, causes, disk, network, features, driver).prop_map(
+        |(size, causes, disk, network, features, driver)| {
+            let (
+                [max_announcements, max_groups, max_failed_snapshots, max_kept],
+                switches,
+                (max_window, min_window),
+            ) = driver;
+            let [automatic_compaction, is_inline, durable_state_machine] = switches;
+            let (features, reads, restart_reads, unreduced) = features;
+            let [pre_vote, check_quorum, disregard_votes] = features;
+            let ((servers, initial_voters), max_term, max_timeouts, (max_entries, max_chunk)) = size;
+            let [max_proposals, max_heartbeats, max_retries, max_crashes, max_faults, ..] = causes;
+            let [
+                ..,
+                max_compactions,
+                max_resends,
+                max_transfers,
+                max_changes,
+                max_reads,
+                max_ticks,
+                max_skew,
+            ] = causes;
+            Bounds {
+                servers,
+                initial_voters,
+                max_term,
+                max_timeouts,
+                max_proposals,
+                max_resends,
+                max_heartbeats,
+                max_retries,
+                max_crashes,
+                max_faults,
+                max_transfers,
+                max_config_changes: max_changes,
+                max_compactions,
+                max_reads,
+                max_ticks,
+                max_skew,
+                max_entries,
+                max_chunk,
+                max_announcements,
+                max_groups,
+                max_failed_snapshots,
+                max_kept,
+                max_window,
+                min_window,
+                automatic_compaction,
+                durable_state_machine,
+                disk_io: if is_inline { DiskIo::Inline } else { DiskIo::Parallel },
+                disk,
+                unreduced,
+                network,
+                features: Features { pre_vote, check_quorum, disregard_votes, reads },
+                restart_reads,
+            }
+        },
+    )
 }
 
 proptest! {

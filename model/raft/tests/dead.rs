@@ -45,7 +45,7 @@ impl Audit {
             if after != *receiver || done != StepOutput::default() {
                 return Err(format!(
                     "{from} → {to} {message} does {done:?} and makes {} of\n{state:?}",
-                    after.raft
+                    after.raft()
                 ));
             }
             for (action, next) in successors {
@@ -126,6 +126,7 @@ const REPLIES: [&str; 3] = ["AppendReply", "NewerTerm", "VoteReply"];
 
 fn dead_messages_have_no_effect_in_small_worlds(share: Share) {
     for bounds in share.of([
+        "2 servers · terms <= 1 · timeouts <= 1 · proposals <= 3 · window <= 2",
         "3 servers · terms <= 1 · crashes <= 1",
         "3 servers · terms <= 1 · proposals <= 1",
         "3 servers · terms <= 1 · proposals <= 1 · bag network",
@@ -143,6 +144,9 @@ fn dead_messages_have_no_effect_in_small_worlds(share: Share) {
         "2 servers · terms <= 2 · pre-vote",
         "2 servers · terms <= 2 · proposals <= 1 · resends <= 1",
         "2 servers · terms <= 1 · crashes <= 1 · buffered disk · pre-vote · check-quorum",
+        "2 servers · terms <= 2 · timeouts <= 2 · proposals <= 2 · retries <= 1 · window <= 2",
+        "2 servers · terms <= 1 · timeouts <= 1 · proposals <= 2 · groups <= 1 · entries per message <= 2 · window <= 2",
+        "2 servers · 1 initial voters · terms <= 1 · timeouts <= 1 · proposals <= 1 · retries <= 1 · changes <= 1 · compactions <= 2 · kept entries <= 1 · window <= 2",
     ]) {
         let mut audit = Audit::new(bounds, None);
         let (checked, all) = audit.search(300_000).unwrap_or_else(|why| panic!("{bounds}: {why}"));
@@ -151,7 +155,8 @@ fn dead_messages_have_no_effect_in_small_worlds(share: Share) {
 }
 long_test!(dead_messages_have_no_effect_in_small_worlds);
 
-const LARGE: [&str; 8] = [
+const LARGE: [&str; 10] = [
+    "3 servers · terms <= 2 · proposals <= 4 · heartbeats <= 1 · retries <= 3 · announcements <= 1 · groups <= 2 · crashes <= 1 · compactions <= 3 · kept entries <= 1 · window <= 3 · first window <= 1",
     "3 servers · terms <= 3 · proposals <= 1 · heartbeats <= 1 · retries <= 1 · crashes <= 1 · compactions <= 3",
     "3 servers · terms <= 2 · timeouts <= 3 · proposals <= 1 · heartbeats <= 1 · crashes <= 1 · reads <= 2 · clock ticks <= 3 · skew <= 1 · lease reads (promise 3, drift 2)",
     "4 servers · 3 initial voters · terms <= 3 · proposals <= 1 · heartbeats <= 1 · crashes <= 1 · changes <= 4",
@@ -160,6 +165,7 @@ const LARGE: [&str; 8] = [
     "3 servers · terms <= 3 · proposals <= 2 · heartbeats <= 1 · crashes <= 2 · entries per message <= 2",
     "3 servers · terms <= 3 · proposals <= 1 · heartbeats <= 1 · crashes <= 2 · buffered disk",
     "3 servers · terms <= 3 · proposals <= 1 · heartbeats <= 1 · crashes <= 2 · buffered disk · pre-vote · check-quorum · disregard-votes",
+    "3 servers · terms <= 2 · proposals <= 3 · retries <= 3 · crashes <= 1 · compactions <= 3 · failed snapshots <= 1 · window <= 2 · automatic compaction · buffered disk",
 ];
 
 fn dead_messages_have_no_effect_at_the_start_of_large_worlds(share: Share) {
@@ -190,7 +196,7 @@ fn states_of_servers(bounds: &str, remove_dead: bool) -> (HashSet<u64>, usize) {
     while let Some(state) = stack.pop() {
         let mut hasher = DefaultHasher::new();
         for server in state.servers() {
-            (&server.raft, &server.disk, &server.writing, &server.queue).hash(&mut hasher);
+            (&server.driver, &server.disk, &server.received).hash(&mut hasher);
         }
         states.insert(hasher.finish());
         stack.extend(
@@ -212,6 +218,8 @@ fn removing_dead_messages_loses_no_server_state() {
         "3 servers · terms <= 1 · crashes <= 1 · buffered disk",
         "3 servers · terms <= 1 · bag network",
         "2 servers · terms <= 3",
+        "2 servers · terms <= 1 · timeouts <= 1 · proposals <= 3 · window <= 3",
+        "2 servers · 1 initial voters · terms <= 1 · timeouts <= 1 · proposals <= 1 · retries <= 1 · changes <= 1 · compactions <= 1 · window <= 2",
         "2 servers · terms <= 2 · crashes <= 1 · buffered disk",
         "3 servers · terms <= 1 · check-quorum",
         "2 servers · terms <= 1 · crashes <= 1 · buffered disk · pre-vote",
@@ -229,7 +237,7 @@ fn removing_dead_messages_loses_no_server_state() {
 }
 
 /// Bounds in which weakenings have an effect: all causes, and both kinds of disk.
-const WEAKENED: [&str; 7] = [
+const WEAKENED: [&str; 8] = [
     "2 servers · terms <= 3 · proposals <= 1 · resends <= 1 · crashes <= 1 · faults <= 1",
     "3 servers · terms <= 2 · timeouts <= 3 · proposals <= 1 · heartbeats <= 1 · crashes <= 1 · faults <= 1",
     "3 servers · terms <= 3 · proposals <= 1 · heartbeats <= 1 · crashes <= 1 · faults <= 1 · entries per message <= 2",
@@ -237,6 +245,7 @@ const WEAKENED: [&str; 7] = [
     "3 servers · terms <= 2 · proposals <= 1 · heartbeats <= 1 · crashes <= 1 · pre-vote · check-quorum · disregard-votes",
     "3 servers · 2 initial voters · terms <= 2 · timeouts <= 2 · proposals <= 1 · retries <= 2 · crashes <= 1 · faults <= 1 · changes <= 3 · compactions <= 2 · buffered disk",
     "3 servers · terms <= 2 · timeouts <= 2 · heartbeats <= 1 · crashes <= 1 · faults <= 1 · transfers <= 1 · reads <= 2 · clock ticks <= 3 · skew <= 1 · lease reads (promise 3, drift 2)",
+    "3 servers · terms <= 1 · timeouts <= 1 · proposals <= 3 · retries <= 2 · compactions <= 2 · kept entries <= 1 · window <= 2",
 ];
 
 fn weakenings() -> impl Iterator<Item = Weakening> {

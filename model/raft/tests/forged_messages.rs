@@ -10,9 +10,9 @@ use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
 use raftlab_core::{
-    AppendResult, Body, Command, Config, Durable, Effects, Entry, Features, Index, Input, Lease, Log, LogId,
-    Membership, Message, NodeId, Outbox, Payload, Persisted, Raft, ReadId, ReadMode, Role, Round, Rule, Span,
-    Term, Time, Timer, Voters, Write,
+    AppendResult, Body, Chunk, Command, Config, Durable, Effects, Entry, Features, Index, Input, Lease,
+    Limits, Log, LogId, Membership, Message, NodeId, Outbox, Payload, Persisted, Raft, ReadId, ReadMode,
+    Role, Round, Rule, Span, Term, Time, Timer, Voters, Write,
 };
 
 const CASES: u32 = 4_096;
@@ -78,7 +78,8 @@ enum AnyBody {
         offset: Number,
         bytes: u8,
     },
-    SnapshotReply(Position, Number),
+    SnapshotReply(Position, Number, Option<Number>),
+    Removed(Position),
 }
 
 /// An input for the server.
@@ -130,20 +131,20 @@ fn body() -> impl Strategy<Value = AnyBody> {
     prop_oneof![
         1 => (position(), any::<bool>()).prop_map(|(last, transfer)| AnyBody::RequestVote(last, transfer)),
         1 => Just(AnyBody::TimeoutNow),
-        2 => prop::bool::weighted(0.8).prop_map(AnyBody::VoteReply),
+        3 => prop::bool::weighted(0.8).prop_map(AnyBody::VoteReply),
         1 => (position(), rises(), number()).prop_map(|(prev, rises, commit)| AnyBody::Append {
             prev,
             rises,
             commit
         }),
-        1 => (0_u8..4, rises(), number()).prop_map(|(back, rises, commit)| AnyBody::Repeat {
+        2 => (0_u8..4, rises(), number()).prop_map(|(back, rises, commit)| AnyBody::Repeat {
             back,
             rises,
             commit
         }),
         1 => (position(), prop::collection::vec(position(), 1..4), number())
             .prop_map(|(prev, entries, commit)| AnyBody::Scattered { prev, entries, commit }),
-        2 => number().prop_map(AnyBody::Accepted),
+        3 => number().prop_map(AnyBody::Accepted),
         1 => (number(), position()).prop_map(|(prev, hint)| AnyBody::Rejected(prev, hint)),
         1 => Just(AnyBody::NewerTerm),
         1 => position().prop_map(AnyBody::PreVote),
@@ -153,7 +154,9 @@ fn body() -> impl Strategy<Value = AnyBody> {
             offset,
             bytes
         }),
-        1 => (position(), number()).prop_map(|(last, held)| AnyBody::SnapshotReply(last, held)),
+        1 => (position(), number(), prop::option::of(number()))
+            .prop_map(|(last, held, refused)| AnyBody::SnapshotReply(last, held, refused)),
+        1 => (Just(Number::Near(-1)), number()).prop_map(AnyBody::Removed),
     ]
 }
 
@@ -166,8 +169,9 @@ fn action() -> impl Strategy<Value = Action> {
         1 => Just(NodeId(u64::MAX)),
     ];
     let timer = prop_oneof![
-        2 => Just(Timer::Election), 1 => Just(Timer::Heartbeat), 1 => Just(Timer::Retry),
+        2 => Just(Timer::Election), 1 => Just(Timer::Heartbeat), 1 => Just(Timer::Retry(NodeId(2))),
         1 => Just(Timer::LeaderContact), 1 => Just(Timer::Quorum), 1 => Just(Timer::Transfer),
+        1 => Just(Timer::Commit),
     ];
     prop_oneof![
         30 => (from, term(), body()).prop_map(|(from, term, body)| Action::Message { from, term, body }),
@@ -204,7 +208,15 @@ struct Host {
 
 impl Host {
     fn new(is_slow: bool, is_extended: bool, without: Option<Rule>) -> Host {
-        let config = Config::new(ME, Voters::new([ME, NodeId(2), NodeId(3)]), 2).unwrap();
+        let config = Config::new(ME, Voters::new([ME, NodeId(2), NodeId(3)])).unwrap();
+        let limits = Limits {
+            message_entries: 2,
+            chunk_bytes: 1,
+            window_bytes_min: 2,
+            window_bytes_max: 100,
+            ..Limits::default()
+        };
+        let config = config.with_limits(limits).unwrap();
         let lease = Lease { promise: Span(3), drift: Span(2) };
         let reads = ReadMode::Lease(lease);
         let all = Features { pre_vote: true, check_quorum: true, disregard_votes: true, reads };
@@ -245,7 +257,7 @@ impl Host {
             Action::Transfer(to) => self.step(Input::Transfer(*to)),
             Action::Compact(through) => {
                 let through = Index(through.relative_to(self.raft.commit().0));
-                self.step(Input::Compact { through, state: [1, 2, 3].into() });
+                self.step(Input::Compact { through, length: 3, reference: [1, 2, 3].into() });
             }
             Action::Sync => self.sync(),
             Action::OldToken(at) => {
@@ -322,9 +334,11 @@ impl Host {
                 Body::PreVoteReply { asked: Term(asked.relative_to(now)), granted: *granted }
             }
             AnyBody::Chunk { new, offset, bytes } => self.chunk(new.map(at), *offset, *bytes),
-            AnyBody::SnapshotReply(last, held) => {
-                Body::SnapshotReply { last: at(*last), held: held.relative_to(0) }
+            AnyBody::SnapshotReply(last, held, refused) => {
+                let refused = refused.map(|offset| offset.relative_to(1));
+                Body::SnapshotReply { last: at(*last), held: held.relative_to(1), refused }
             }
+            AnyBody::Removed(entry) => Body::Removed { at: at(*entry) },
         };
         Message { term: Term(term.relative_to(now)), body }
     }
@@ -332,15 +346,15 @@ impl Host {
     /// Returns a chunk of a three-byte snapshot: of a new one, or of the one that the server is receiving.
     fn chunk(&self, new: Option<LogId>, offset: Number, bytes: u8) -> Body {
         let incoming = self.raft.incoming();
-        let held = incoming.map_or(0, |incoming| incoming.data.len() as u64);
+        let held = incoming.map_or(0, |incoming| incoming.received);
         let last = incoming.map_or(self.raft.log().last(), |incoming| incoming.last);
-        Body::InstallSnapshot {
+        Body::InstallSnapshot(Chunk {
             last: new.unwrap_or(last),
             membership: Membership::of(self.raft.config().initial_membership().voters().clone()).into(),
             offset: offset.relative_to(held),
             length: 3,
             data: vec![7; usize::from(bytes)].into(),
-        }
+        })
     }
 
     fn step(&mut self, input: Input) {
@@ -349,13 +363,13 @@ impl Host {
         let effects = self.raft.step(Time::default(), input);
         self.record_situations(commit, &log);
         self.timers.extend(&effects.restart);
-        let belong_to_role = effects.restart.iter().all(|timer| self.raft.timers().contains(timer));
+        let belong_to_role = effects.restart.iter().all(|timer| self.raft.runs(*timer));
         assert!(belong_to_role, "{} must not start {:?}", self.raft, effects.restart);
-        let is_running = |timer: &Timer| self.timers.contains(timer);
+        let is_running = |timer: Timer| self.timers.contains(&timer);
         // In the highest possible term there is no further election to wait for.
         let is_last_term = self.raft.term() == Term(u64::MAX);
         assert!(
-            is_last_term || self.raft.timers().iter().all(is_running),
+            is_last_term || self.raft.timers().all(is_running),
             "{} lacks a timer, only {:?} are running",
             self.raft,
             self.timers
@@ -364,12 +378,16 @@ impl Host {
         assert!(self.raft.commit() >= commit, "commitIndex decreased");
         let kept = vote.is_none() || self.raft.voted_for() == vote;
         assert!(kept || self.raft.term() > term, "the vote of term {term} changed");
+        let chunks = effects.chunks_to_store.clone();
         self.carry_out(effects);
         let base = self.raft.log().base().index;
         let start = self.raft.log().between(base, self.raft.commit());
         let compacted = self.committed.iter().take_while(|entry| entry.id.index <= base).count();
         let known = &self.committed[compacted..];
         assert!(start.starts_with(known), "{known:?} was committed, but now the log has {start:?}");
+        for chunk in chunks {
+            self.step(if chunk.is_last() { chunk.completed([7; 3].into()) } else { chunk.stored() });
+        }
     }
 
     fn record_situations(&mut self, commit: Index, log: &Log) {
@@ -397,9 +415,7 @@ impl Host {
     /// Sends early messages. Everything else happens now, or waits for the disk.
     fn carry_out(&mut self, mut effects: Effects) {
         for (to, message) in effects.take_at_once() {
-            let is_from_leader =
-                matches!(message.body, Body::AppendEntries { .. } | Body::InstallSnapshot { .. });
-            let may_be_early = is_from_leader || message.body == Body::TimeoutNow;
+            let may_be_early = matches!(message.body, Body::AppendEntries { .. } | Body::TimeoutNow);
             assert!(may_be_early, "{message} was sent early");
             self.send(to, &message);
         }

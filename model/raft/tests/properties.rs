@@ -6,8 +6,8 @@
 use std::collections::{HashSet, VecDeque};
 
 use raftlab_core::{
-    AppendResult, Body, Durable, Entry, Index, Log, LogId, Message, NodeId, Payload, Raft, Round, Rule, Span,
-    Term,
+    AppendResult, Body, Driver, Durable, Entry, Index, Log, LogId, Message, NodeId, Payload, Raft, Round,
+    Rule, Span, Term,
 };
 use raftlab_model::{
     Bounds, COMPACTION, Event, HostBug, MEMBERSHIP, NO_GROWTH, NO_PANIC, PROPERTIES, Property, RaftModel,
@@ -87,6 +87,12 @@ const NEGATIVE_CONTROLS: &[(&str, Weakening, &str)] = &[
         Weakening::Rule(Rule::DeposedLeaderRefusesReads),
         "terms <= 2 · timeouts <= 2 · reads <= 1",
     ),
+    ("windows are respected", Weakening::Rule(Rule::RepliesOpenWindow), "timeouts <= 1 · proposals <= 1"),
+    (
+        "needed entries are kept",
+        Weakening::Rule(Rule::NeededEntriesKept),
+        "timeouts <= 1 · compactions <= 1 · kept entries <= 1",
+    ),
     ("electing quorums overlap", Weakening::Rule(Rule::OneServerAtATime), "timeouts <= 1 · changes <= 1"),
     ("configurations overlap", Weakening::Rule(Rule::OneServerAtATime), "timeouts <= 1 · changes <= 1"),
     ("leaders are voters", Weakening::Rule(Rule::RemovedLeaderStepsDown), "timeouts <= 1 · changes <= 1"),
@@ -99,7 +105,7 @@ const NEGATIVE_CONTROLS: &[(&str, Weakening, &str)] = &[
     (
         "snapshots match the state machine",
         Weakening::Rule(Rule::ChunksInOrder),
-        "timeouts <= 1 · proposals <= 1 · retries <= 1 · compactions <= 1",
+        "2 servers · 1 initial voters · timeouts <= 1 · proposals <= 1 · retries <= 1 · changes <= 1 · compactions <= 1",
     ),
 ];
 
@@ -130,6 +136,14 @@ fn every_property_is_violated_by_its_weakening() {
     assert!(holds.is_empty(), "not violated: {holds:?}");
 }
 
+/// No trace of the gallery violates this liveness property.
+#[test]
+fn a_removed_server_that_is_not_told_makes_leadership_unstable() {
+    let setup = Setup::new(bounds("timeouts <= 1 · changes <= 1"));
+    let weakening = Weakening::Rule(Rule::RemovedServerIsTold);
+    assert!(violation(setup.weakened(weakening, property("leadership is stable"))).is_some());
+}
+
 fn every_property_holds_without_the_weakening(share: Share) {
     for (name, _, causes) in share.of(NEGATIVE_CONTROLS) {
         let setup = Setup { focus: Some(property(name)), ..Setup::new(bounds(causes)) };
@@ -156,19 +170,19 @@ fn server(id: u64, term: u64, terms: &[u64]) -> Server {
     let disk = Durable { term: Term(term), log, ..Durable::default() };
     let config = Bounds::default().config(NodeId(id), None);
     let (raft, _) = Raft::recover(config, disk.clone());
-    Server { raft, disk, ..actor(id).start() }
+    Server::new(Driver::resume(raft), disk)
 }
 
 /// Returns the server after it received `body` from `from`, in its own term.
 fn after(server: &Server, from: u64, body: Body) -> Server {
-    let message = Message { term: server.raft.term(), body };
+    let message = Message { term: server.raft().term(), body };
     let event = Event::Deliver { from: NodeId(from), message };
-    actor(server.raft.id().0).react(server, &event).0
+    actor(server.raft().id().0).react(server, &event).0
 }
 
 /// Returns the server after it was elected in the next term, with the vote of `voter`.
 fn elected(server: &Server, voter: u64) -> Server {
-    let candidate = actor(server.raft.id().0).react(server, &Event::Tick(Tick::Election)).0;
+    let candidate = actor(server.raft().id().0).react(server, &Event::Tick(Tick::Election)).0;
     after(&candidate, voter, Body::VoteReply { granted: true })
 }
 
@@ -246,7 +260,7 @@ fn committed_entries_count_before_they_are_applied() {
         |prev| Body::AppendEntries { prev, entries: Vec::new(), commit: Index(1), round: Round::default() };
     let after_heartbeat = |term| {
         let mut n2 = after(&server(2, term, &[1]), 3, heartbeat(LogId::new(Term(1), Index(1))));
-        assert_eq!(n2.raft.commit(), Index(1));
+        assert_eq!(n2.raft().commit(), Index(1));
         n2.ghosts = raftlab_model::Ghosts::default();
         n2
     };
@@ -267,7 +281,7 @@ fn the_term_of_the_commit_counts_before_the_entry_is_applied() {
     let event = Event::Deliver { from: NodeId(3), message: Message { term: Term(3), body: Body::NewerTerm } };
     let (mut n2, _) = actor(2).react(&knows, &event);
     n2.ghosts.applied.clear();
-    assert_eq!((n2.raft.commit(), n2.raft.term()), (Index(1), Term(3)));
+    assert_eq!((n2.raft().commit(), n2.raft().term()), (Index(1), Term(3)));
     accepts_and_rejects(
         "Leader Completeness",
         &[elected(&server(1, 1, &[1]), 3), n2.clone()],
@@ -363,7 +377,8 @@ fn the_core_panics_with_and_without_the_model() {
     drop(
         actor
             .start()
-            .raft
+            .raft()
+            .clone()
             .step(raftlab_core::Time(0), raftlab_core::Input::Propose(raftlab_core::Command::new(b"x"))),
     );
 }

@@ -11,16 +11,17 @@ use crate::share::{Share, long_test};
 /// State counts, with one thread and all properties checked.
 const WORLDS: &[(&str, usize)] = &[
     ("3 servers · terms <= 1", 158),
-    ("3 servers · terms <= 1 · proposals <= 1", 1_373),
-    ("3 servers · terms <= 1 · proposals <= 2", 9_728),
+    ("3 servers · terms <= 1 · proposals <= 1", 623),
+    ("3 servers · terms <= 1 · proposals <= 2", 2_138),
     ("3 servers · terms <= 2", 14_355),
     ("3 servers · terms <= 1 · crashes <= 1", 652),
     ("3 servers · terms <= 1 · crashes <= 1 · buffered disk", 4_329),
     ("3 servers · terms <= 1 · heartbeats <= 1", 698),
-    ("3 servers · terms <= 1 · proposals <= 1 · entries per message <= 2", 3_113),
-    ("3 servers · terms <= 1 · proposals <= 1 · retries <= 1 · bag network", 93_533),
+    ("3 servers · terms <= 1 · proposals <= 2 · entries per message <= 2", 3_293),
+    ("3 servers · terms <= 1 · proposals <= 1 · retries <= 1 · bag network", 47_165),
     ("3 servers · terms <= 1 · ordered network", 4_075),
-    ("2 servers · terms <= 2 · proposals <= 1 · ordered network", 550),
+    ("2 servers · terms <= 2 · proposals <= 1 · ordered network", 414),
+    ("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 2 · window <= 2", 12_505),
 ];
 
 fn model(bounds: &str) -> RaftModel {

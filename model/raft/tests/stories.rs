@@ -14,8 +14,8 @@ use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
 use raftlab_core::{
-    Answer, AppendResult, Body, Change, Durable, Entry, Index, Input, Lease, Log, LogId, Membership, Message,
-    NodeId, Payload, Raft, ReadMode, Role, Span, Term, Time, Voters,
+    Answer, AppendResult, Body, Change, Driver, Durable, Entry, Index, Input, Lease, Log, LogId, Membership,
+    Message, NodeId, Payload, Raft, ReadMode, Role, Span, Term, Time, Voters,
 };
 use raftlab_model::{
     Bounds, COMPACTION, Disk, Event, FEATURES, Fault, Label, MEMBERSHIP, PROPERTIES, Reconfiguration,
@@ -33,6 +33,12 @@ enum Command {
         /// Number of initial voters.
         #[arg(key)]
         voters: Option<usize>,
+        /// Size of a follower's window, in entries.
+        #[arg(key)]
+        window: Option<usize>,
+        /// Number of entries that a leader may keep behind its snapshot.
+        #[arg(key)]
+        kept: Option<u32>,
         /// Features by their names in bounds, or `log-reads`, `lease` or `sessions`.
         #[arg(optional)]
         features: Vec<String>,
@@ -50,6 +56,12 @@ enum Command {
     Timeout(Name),
     Heartbeat(Name),
     Retry(Name),
+    /// Fires a leader's commit timer.
+    Announce(Name),
+    /// Makes a server handle its next two inputs together.
+    Group(Name),
+    /// Makes a snapshot durable that a server with a slow disk has received.
+    Store(Name),
     /// Fires a follower's leader-contact timer.
     Contact(Name),
     /// Makes a leader check whether it still hears from a majority.
@@ -217,6 +229,9 @@ impl Command {
             Command::Timeout(id) => (*id, Tick::Election),
             Command::Heartbeat(id) => (*id, Tick::Heartbeat),
             Command::Retry(id) => (*id, Tick::Retry),
+            Command::Announce(id) => (*id, Tick::Announce),
+            Command::Group(id) => (*id, Tick::Group),
+            Command::Store(id) => (*id, Tick::Store),
             Command::Contact(id) => (*id, Tick::Contact),
             Command::Quorum(id) => (*id, Tick::Quorum),
             Command::Transfer { from, to: Name(to) } => (*from, Tick::Transfer(*to)),
@@ -239,7 +254,7 @@ impl Cluster {
             return self.event(id, &Event::Tick(tick), true);
         }
         match command {
-            Command::Cluster { servers, entries, voters, features } => {
+            Command::Cluster { servers, entries, voters, window, kept, features } => {
                 let max_entries = entries.unwrap_or(16);
                 // Allow configuration changes. The story decides how many there are.
                 let max_changes = 1;
@@ -247,6 +262,8 @@ impl Cluster {
                     servers: *servers,
                     initial_voters: *voters,
                     max_entries,
+                    max_window: window.unwrap_or(16),
+                    max_kept: kept.unwrap_or(0),
                     max_config_changes: max_changes,
                     ..Bounds::default()
                 };
@@ -308,7 +325,7 @@ impl Cluster {
     }
 
     fn change(&mut self, Name(at): Name, requested: Reconfiguration) -> Result<(), Box<dyn Error>> {
-        if self.node(at)?.server.raft.check_change(&requested.change()).is_err() {
+        if self.node(at)?.server.raft().check_change(&requested.change()).is_err() {
             return self.refuse(at, &requested.change());
         }
         self.event(Name(at), &Event::Tick(Tick::Change(requested)), true)
@@ -316,13 +333,13 @@ impl Cluster {
 
     /// Checks that the core refuses a change and stays as it was.
     fn refuse(&mut self, at: NodeId, change: &Change) -> Result<(), Box<dyn Error>> {
-        let mut raft = self.node(at)?.server.raft.clone();
+        let mut raft = self.node(at)?.server.raft().clone();
         let answer = raft.step(Time::default(), Input::Reconfigure(change.clone())).answer;
         let reason = match answer {
             Some(Answer::Refused(refusal)) => refusal.to_string(),
             other => format!("{other:?}"),
         };
-        if raft != self.node(at)?.server.raft {
+        if raft != *self.node(at)?.server.raft() {
             return Err(format!("{change} was not refused").into());
         }
         writeln!(self.output, "change {at}: {change}\n  refused: {reason}")?;
@@ -371,9 +388,9 @@ impl Cluster {
         let disk = Durable { term, voted_for: vote.map(|Name(id)| id), log, ..Durable::default() };
         let config = self.bounds.config(id, None);
         let server = &mut self.node(id)?.server;
-        (server.raft, _) = Raft::recover(config, disk.clone());
+        server.driver = Driver::resume(Raft::recover(config, disk.clone()).0);
         server.disk = disk;
-        writeln!(self.output, "{}", self.nodes[&id].server.raft)?;
+        writeln!(self.output, "{}", self.nodes[&id].server.raft())?;
         Ok(())
     }
 
@@ -390,7 +407,7 @@ impl Cluster {
         let crash = Event::Fault(Fault::Crash { keep: 0, of: node.server.unsynced().count() });
         (node.server, _) = node.actor.react(&node.server, &crash);
         node.is_down = false;
-        writeln!(self.output, "restart {id}\n  {}", self.nodes[&id].server.raft)?;
+        writeln!(self.output, "restart {id}\n  {}", self.nodes[&id].server.raft())?;
         Ok(())
     }
 
@@ -476,7 +493,7 @@ impl Cluster {
         }
         let label = Label(id, event).to_string();
         writeln!(self.output, "{}", label.strip_prefix("deliver ").unwrap_or(&label))?;
-        if lines.is_empty() && before.raft == after.raft && show_sent {
+        if lines.is_empty() && before.raft() == after.raft() && before.group == after.group && show_sent {
             lines.push("nothing changes".into());
         }
         for line in lines {
@@ -503,7 +520,7 @@ impl Cluster {
     fn print_state(&mut self) -> Result<(), Box<dyn Error>> {
         for node in self.nodes.values() {
             let down = if node.is_down { "✗ " } else { "" };
-            writeln!(self.output, "{down}{}", node.server.raft)?;
+            writeln!(self.output, "{down}{}", node.server.raft())?;
         }
         Ok(())
     }
@@ -511,7 +528,7 @@ impl Cluster {
 
 /// Describes how a server changed, one line per change.
 fn changes(before: &Server, after: &Server) -> Vec<String> {
-    let (old, new) = (&before.raft, &after.raft);
+    let (old, new) = (before.raft(), after.raft());
     let id = new.id();
     let mut lines = Vec::new();
     if role(old) != role(new) {
@@ -527,7 +544,7 @@ fn changes(before: &Server, after: &Server) -> Vec<String> {
     }
     for peer in new.peers() {
         if let (Some(old), Some(new)) = (old.progress(peer), new.progress(peer))
-            && old != new
+            && old.to_string() != new.to_string()
         {
             lines.push(format!("{id} match/next of {peer} {old} ⇨ {new}"));
         }
@@ -535,8 +552,16 @@ fn changes(before: &Server, after: &Server) -> Vec<String> {
     if old.commit() != new.commit() {
         lines.push(format!("{id} commit {} ⇨ {}", old.commit(), new.commit()));
     }
-    if before.raft.snapshot() != after.raft.snapshot() {
-        lines.extend(after.raft.snapshot().map(|snapshot| format!("{id} snapshot {snapshot}")));
+    if before.raft().snapshot() != after.raft().snapshot() {
+        lines.extend(after.raft().snapshot().map(|snapshot| format!("{id} snapshot {snapshot}")));
+    }
+    if old.kept() != new.kept() {
+        lines.push(
+            new.kept().map_or(format!("{id} keeps no more entries"), |kept| format!("{id} keeps {kept}")),
+        );
+    }
+    if new.is_removed() && !old.is_removed() {
+        lines.push(format!("{id} knows that it is removed"));
     }
     let applied = &after.ghosts.applied[before.ghosts.applied.len()..];
     if !applied.is_empty() {
@@ -623,16 +648,16 @@ fn figure_8_an_old_entry_on_a_majority_is_not_committed() {
 
 #[test]
 fn figure_13_snapshots() {
-    run_stories("figure-13-", 1);
+    run_stories("figure-13-", 2);
 }
 
 #[test]
 fn dissertation_elections_and_membership() {
-    run_stories("dissertation-3-10-", 2);
+    run_stories("dissertation-3-10-", 3);
     run_stories("dissertation-4-1-", 2);
     run_stories("dissertation-4-2-1-", 1);
     run_stories("dissertation-4-2-2-", 1);
-    run_stories("dissertation-4-2-3-", 1);
+    run_stories("dissertation-4-2-3-", 3);
     run_stories("dissertation-6-2-", 2);
     run_stories("dissertation-9-6-", 2);
 }
@@ -640,6 +665,12 @@ fn dissertation_elections_and_membership() {
 #[test]
 fn dissertation_linearizable_reads() {
     run_stories("dissertation-6-4-", 7);
+}
+
+#[test]
+fn dissertation_pipelining_and_kept_entries() {
+    run_stories("dissertation-5-1-", 1);
+    run_stories("dissertation-10-2-2-", 2);
 }
 
 #[test]

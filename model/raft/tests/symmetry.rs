@@ -9,8 +9,8 @@ use std::convert::Infallible;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use raftlab_core::{
-    Answer, Body, Command, Config, Durable, Effects, Index, Input, LogId, Message, Names, NodeId, Raft,
-    Round, Rule, Term, Time, Timer,
+    Answer, Body, Command, Config, Driver, Durable, Effects, Index, Input, LogId, Message, Names, NodeId,
+    Raft, Round, Rule, Term, Time, Timer,
 };
 use raftlab_explorer::Permutation;
 use raftlab_model::{
@@ -65,7 +65,7 @@ impl Audit {
     fn check(&mut self, world: &State) -> Result<(), String> {
         let mut is_new = false;
         for server in world.servers() {
-            let at = server.raft.id();
+            let at = server.raft().id();
             let actor = &self.actors[usize::from(actor_id(at))];
             let incoming = world.messages().into_iter().filter(|envelope| node(envelope.dst) == at);
             let mut events: Vec<_> = incoming
@@ -102,16 +102,18 @@ impl Audit {
         server: &Server,
         steps: &[(&Event, (Server, StepOutput))],
     ) -> Result<(), String> {
-        let (id, renamed) = (renaming.node(server.raft.id()), (self.rename)(renaming, server));
-        expect(renamed.raft.id() == id, || format!("{} became {}", server.raft, renamed.raft))?;
-        let (actor, other) = (self.actor(server.raft.id()), self.actor(id));
+        let (id, renamed) = (renaming.node(server.raft().id()), (self.rename)(renaming, server));
+        expect(renamed.raft().id() == id, || format!("{} became {}", server.raft(), renamed.raft()))?;
+        let (actor, other) = (self.actor(server.raft().id()), self.actor(id));
         // The order of armed events has no meaning.
         let mut armed: Vec<_> = actor.armed(server).into_iter().map(|tick| renaming.tick(tick)).collect();
         let mut other_armed = other.armed(&renamed);
         armed.sort_unstable();
         other_armed.sort_unstable();
         let is_equal = armed == other_armed && actor.faults(server) == other.faults(&renamed);
-        expect(is_equal, || format!("different events can happen to {} and {}", renamed.raft, server.raft))?;
+        expect(is_equal, || {
+            format!("different events can happen to {} and {}", renamed.raft(), server.raft())
+        })?;
         for (event, (after, done)) in steps {
             let same = renamed_event(renaming, event);
             let (other_after, other_done) = other.react(&renamed, &same);
@@ -282,7 +284,10 @@ fn all_parts_of_effects_are_renamed() {
     let renamings = all_renamings(&actors(&setup(WITHOUT_DEAD_MESSAGES[0])));
     let effects =
         |renaming: &Renaming| effects_in_all_roles(renaming, bounds.config(renaming.node(NodeId(1)), None));
-    let parts = |mut effects: Effects| (by_receiver(effects.take_at_once()), effects);
+    let parts = |mut effects: Effects| {
+        effects.restart.sort_unstable();
+        (by_receiver(effects.take_at_once()), effects)
+    };
     let original = effects(&renamings[0]);
     let refused = Some(Answer::NotLeader { leader: Some(NodeId(2)) });
     assert!(original.iter().any(|effects| effects.answer == refused), "n1 was never a follower");
@@ -306,7 +311,7 @@ const WITH_DEAD_MESSAGES: [&str; 6] = [
     "2 servers · terms <= 3",
     "2 servers · terms <= 2 · proposals <= 1 · crashes <= 1 · buffered disk · bag network",
 ];
-const WITHOUT_DEAD_MESSAGES: [&str; 13] = [
+const WITHOUT_DEAD_MESSAGES: [&str; 17] = [
     "3 servers · terms <= 2 · timeouts <= 2",
     "3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1",
     "3 servers · terms <= 2 · timeouts <= 2 · crashes <= 1",
@@ -320,6 +325,10 @@ const WITHOUT_DEAD_MESSAGES: [&str; 13] = [
     "2 servers · terms <= 1 · proposals <= 1 · retries <= 1 · crashes <= 1 · compactions <= 1 · buffered disk",
     "2 servers · terms <= 2 · changes <= 2 · compactions <= 1",
     "3 servers · 2 initial voters · terms <= 1 · timeouts <= 1 · changes <= 2",
+    "3 servers · terms <= 1 · timeouts <= 1 · proposals <= 2 · announcements <= 1 · window <= 2",
+    "3 servers · terms <= 1 · timeouts <= 1 · proposals <= 1 · groups <= 1 · retries <= 1 · compactions <= 1 · kept entries <= 1",
+    "3 servers · terms <= 1 · timeouts <= 1 · proposals <= 1 · buffered disk · inline writes",
+    "3 servers · terms <= 1 · timeouts <= 1 · proposals <= 1 · retries <= 1 · compactions <= 1 · automatic compaction · buffered disk",
 ];
 
 fn servers_are_interchangeable_in_small_worlds(share: Share) {
@@ -413,9 +422,9 @@ long_test!(servers_are_interchangeable_after_a_violated_step_property);
 
 /// Worlds, with their numbers of states and of orbits.
 const ORBITS: &[(&str, usize, usize)] = &[
-    ("2 servers · terms <= 2 · proposals <= 1 · ordered network", 550, 281),
+    ("2 servers · terms <= 2 · proposals <= 1 · ordered network", 414, 213),
     ("3 servers · terms <= 1", 158, 31),
-    ("3 servers · terms <= 1 · proposals <= 1", 1_373, 236),
+    ("3 servers · terms <= 1 · proposals <= 1", 623, 111),
     ("3 servers · terms <= 1 · heartbeats <= 1", 698, 124),
     (
         "3 servers · terms <= 1 · timeouts <= 1 · reads <= 1 · clock ticks <= 1 · skew <= 1 · lease reads (promise 2, drift 1)",
@@ -507,7 +516,7 @@ const WRONG: &[(&str, &str, Option<Weakening>, Rename)] = &[
         renamed
     }),
     ("commands are not renamed", WITHOUT_DEAD_MESSAGES[1], None, |renaming, server| {
-        let config = renaming.server(server).raft.config().clone();
+        let config = renaming.server(server).raft().config().clone();
         server.renamed(config.into(), &WithoutCommands(renaming))
     }),
     ("pending writes are not renamed", WITH_DEAD_MESSAGES[2], None, |renaming, server| Server {
@@ -530,8 +539,8 @@ const WRONG: &[(&str, &str, Option<Weakening>, Rename)] = &[
     ),
     ("memory is replaced by the disk", WITHOUT_DEAD_MESSAGES[0], None, |renaming, server| {
         let renamed = renaming.server(server);
-        let (raft, _) = Raft::recover(renamed.raft.config().clone(), renamed.disk.clone());
-        Server { raft, ..renamed }
+        let (raft, _) = Raft::recover(renamed.raft().config().clone(), renamed.disk.clone());
+        Server { driver: Driver::resume(raft), ..renamed }
     }),
 ];
 

@@ -236,6 +236,9 @@ impl Client {
         let ask = match &request.request {
             ClientRequest::Get(key) => node::Request::Get(key.clone()),
             ClientRequest::GetStale(key) => node::Request::GetStale(key.clone()),
+            ClientRequest::Change(Change::AddLearner(id)) => {
+                node::Request::Add(*id, crate::server::address_of(*id))
+            }
             ClientRequest::Change(change) => node::Request::Change(change.clone()),
             ClientRequest::Transfer(to) => node::Request::Transfer(*to),
             ClientRequest::ExecuteOnce(operation) => {

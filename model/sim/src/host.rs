@@ -5,12 +5,12 @@
 
 use std::sync::Arc;
 
-use raftlab_core::{Config, ConfigError, Index, NodeId, Time, Write};
+use raftlab_core::{Batch, Config, ConfigError, Index, NodeId, Time, Write};
 use raftlab_node::amnesia::{Amnesia, AmnesiaGuard};
 use raftlab_node::disk::{Fault, MemoryDisk};
-use raftlab_node::kv::{RestoreError, Store};
-use raftlab_node::node::{Node, Output, Settings};
-use raftlab_node::replica::{Batch, Observer};
+use raftlab_node::kv::RestoreError;
+use raftlab_node::node::{Node, NodeInput, Observer, Output, Settings};
+use raftlab_node::snapshots::{self, JobError, Snapshots};
 use raftlab_node::wal::{Identity, OpenError, Wal, WriteError};
 
 use crate::host_bugs::{HostBugs, NoBugs};
@@ -22,6 +22,8 @@ pub struct Host {
     pub node: Node,
     /// Guard against lost data. Its clock is the server's own.
     pub amnesia: AmnesiaGuard,
+    /// Runner of the jobs on snapshot files.
+    pub snapshots: Snapshots<MemoryDisk>,
     wal: Wal<MemoryDisk>,
     disk: MemoryDisk,
     /// Batch that the disk is writing.
@@ -56,11 +58,20 @@ pub enum EndError {
     #[error(transparent)]
     Disk(#[from] WriteError),
     /// A leader sent an invalid snapshot.
-    #[error(transparent)]
-    Snapshot(#[from] RestoreError),
+    #[error("the leader has sent a snapshot that this server cannot use: {0}")]
+    Snapshot(RestoreError),
     /// A peer has proved that the log lacks writes that were synced.
     #[error(transparent)]
     Amnesia(#[from] Amnesia),
+}
+
+impl From<JobError> for EndError {
+    fn from(error: JobError) -> EndError {
+        match error {
+            JobError::Disk(error) => EndError::Disk(error),
+            JobError::Invalid(error) => EndError::Snapshot(error),
+        }
+    }
 }
 
 impl Host {
@@ -79,13 +90,14 @@ impl Host {
         settings: Settings,
         now: Time,
         observer: impl FnOnce() -> Option<Box<dyn Observer>>,
-    ) -> Result<(Host, Output), StartError> {
+    ) -> Result<Host, StartError> {
         let mut opened = Wal::open(disk.clone(), identity, segment_bytes)?;
         let amnesia =
             AmnesiaGuard::start(&mut opened.wal, incarnation, settings.timing).map_err(OpenError::from)?;
-        let (node, output) =
-            Node::recover(config, opened.durable, Store::default(), settings, now, observer())?;
-        Ok((Host { node, amnesia, wal: opened.wal, disk, writing: None, bugs: Arc::new(NoBugs) }, output))
+        let store = snapshots::load(&disk, opened.durable.snapshot.as_deref())?;
+        let node = Node::recover(config, opened.durable, store, settings, now, observer());
+        let snapshots = Snapshots::new(disk.clone());
+        Ok(Host { node, amnesia, snapshots, wal: opened.wal, disk, writing: None, bugs: Arc::new(NoBugs) })
     }
 
     /// Gives the host these bugs.
@@ -99,12 +111,11 @@ impl Host {
         &self.disk
     }
 
-    /// Starts the next batch of writes if the disk is idle. Returns the writes in progress.
-    pub fn begin(&mut self) -> Option<&[Write]> {
-        if self.writing.is_none() {
-            self.writing = self.node.batch();
-        }
-        self.writing.as_ref().map(Batch::writes)
+    /// Takes the node's output, and starts to write its batch, if it has one.
+    pub fn output(&mut self) -> Output {
+        let mut output = self.node.output();
+        self.writing = output.batch.take().or(self.writing.take());
+        output
     }
 
     /// Returns the writes in progress.
@@ -116,23 +127,24 @@ impl Host {
     ///
     /// # Errors
     ///
-    /// If the disk fails, or a leader has sent an invalid snapshot. The process must then end.
-    pub fn finish(&mut self, now: Time) -> Result<Output, EndError> {
-        let Some(batch) = self.writing.take() else { return Ok(Output::default()) };
-        let written = batch.write(|writes| self.write_with_ids(writes))?;
-        Ok(self.node.finish(now, written)?)
+    /// If the disk fails. The process must then end.
+    pub fn finish(&mut self, now: Time) -> Result<(), WriteError> {
+        let Some(batch) = self.writing.take() else { return Ok(()) };
+        let confirmation = batch.write(|writes| self.write_with_ids(writes))?;
+        self.node.step(now, NodeInput::Core(confirmation));
+        Ok(())
     }
 
     /// Finishes the writes in progress without syncing them, but reports them as durable.
     ///
     /// # Errors
     ///
-    /// If the disk fails, or a leader has sent an invalid snapshot. The process must then end.
-    pub fn finish_unsynced(&mut self, now: Time) -> Result<Output, EndError> {
+    /// If the disk fails. The process must then end.
+    pub fn finish_unsynced(&mut self, now: Time) -> Result<(), WriteError> {
         self.disk.skip_syncs(true);
-        let output = self.finish(now);
+        let finished = self.finish(now);
         self.disk.skip_syncs(false);
-        output
+        finished
     }
 
     /// Does one step of preparing the next file of the write-ahead log, as a real process does when its disk is idle.

@@ -5,16 +5,17 @@ use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
-use raftlab_core::{Body, Index, Message, NodeId, Raft, Span, Time};
+use raftlab_core::{Body, Entry, Index, Input as CoreInput, Message, NodeId, Raft, Span, Time, Write};
 use raftlab_node::amnesia::Amnesia;
 use raftlab_node::chaos::{DiskFault, Fault, FaultCounters};
 use raftlab_node::disk::MemoryDisk;
 use raftlab_node::event::EventKind;
-use raftlab_node::kv::Store;
 use raftlab_node::node::{NodeInput, Output, Reply, Request, RequestId};
+use raftlab_node::peers::Peers;
+use raftlab_node::snapshots::{Done, Job, SnapshotInput};
 use raftlab_node::status::Status;
 use raftlab_node::syncs::SyncDurations;
-use raftlab_node::wire::{Received, coalesce};
+use raftlab_node::wire::Received;
 use raftlab_units::micros;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::RngCore;
@@ -23,6 +24,7 @@ use crate::client::ClientId;
 use crate::host::{EndError, Host};
 use crate::host_bugs::HostBugs;
 use crate::physics::Durations;
+use crate::server::address_of;
 
 /// Maximum number of inputs that wait for a core, as in a real process.
 const INBOX_MAX: usize = 8192;
@@ -34,12 +36,16 @@ pub struct Incarnation {
     pub host: Host,
     /// Time at which the process started, on the simulator's clock, not the server's own.
     pub began: Time,
+    /// Addresses from the start of the process, and of the servers that it has heard from.
+    known: Peers,
     inbox: VecDeque<Input>,
     tickets: BTreeMap<RequestId, (ClientId, u64)>,
     request_id: u64,
     /// End of the current pause, if the process is paused.
     pub paused_until: Option<Time>,
     writing: Option<Writing>,
+    /// Time at which all chunks that have arrived are stored.
+    chunks_stored_at: Time,
     /// True time at which the simulation will next check the timers. `None` if no check is scheduled.
     pub wake_at: Option<Time>,
     /// Status after the last event.
@@ -97,10 +103,8 @@ pub struct Outgoing {
     pub greetings: Vec<NodeId>,
     /// Responses to clients: the client, its attempt, and the response.
     pub replies: Vec<(ClientId, u64, Reply)>,
-    /// Incoming messages that a host bug has checked and postponed: each with its delay.
+    /// Inputs that come after a delay: results of jobs, and messages that a host bug has checked and postponed.
     pub deferred: Vec<(Span, Input)>,
-    /// State machine of which a snapshot is to be made.
-    pub snapshot: Option<Store>,
     /// Time until the disk finishes the write that has just started. `None` if no write has started, or the disk
     /// stalls.
     pub disk: Option<Span>,
@@ -111,31 +115,35 @@ pub struct Outgoing {
 }
 
 impl Incarnation {
-    /// Starts an incarnation. Returns it with its first output.
+    /// Starts an incarnation that knows the addresses of `peers`.
     pub fn begin(
         host: Host,
-        first: Output,
+        peers: Peers,
         (now, local): (Time, Time),
         bugs: Arc<dyn HostBugs>,
-    ) -> (Incarnation, Outgoing) {
-        let mut incarnation = Incarnation {
+    ) -> Incarnation {
+        Incarnation {
             status: Status::of(&host.node),
             host: host.with_host_bugs(Arc::clone(&bugs)),
             began: now,
+            known: peers,
             inbox: VecDeque::new(),
             tickets: BTreeMap::new(),
             request_id: 0,
             paused_until: None,
             writing: None,
+            chunks_stored_at: now,
             wake_at: None,
             bugs,
             sampled: local,
             replaces: None,
             out: Outgoing::default(),
-        };
-        incarnation.carry_out(first);
-        let out = mem::take(&mut incarnation.out);
-        (incarnation, out)
+        }
+    }
+
+    /// Returns whether the process knows the address of a server.
+    pub fn knows(&self, server: NodeId) -> bool {
+        self.known.get(server).is_some() || self.host.node.store().peers().get(server).is_some()
     }
 
     /// Returns the number of waiting clients and inputs.
@@ -149,7 +157,8 @@ impl Incarnation {
     ///
     /// Returns the input if the inbox is full.
     pub fn enqueue(&mut self, input: Input) -> Result<(), Input> {
-        if self.inbox.len() >= INBOX_MAX {
+        // The thread of a job waits until there is room.
+        if self.inbox.len() >= INBOX_MAX && !matches!(input, Input::Node(NodeInput::Snapshot(_))) {
             return Err(input);
         }
         self.inbox.push_back(input);
@@ -162,15 +171,14 @@ impl Incarnation {
         Received { from, incarnation, header, message }: Received,
         local: Time,
     ) -> Option<Input> {
+        self.known.insert(from, address_of(from));
         let checked = if self.bugs.trusts_disks() {
             Ok(true)
         } else {
             self.host.amnesia.receive((from, incarnation), header.claims, local)
         };
         match checked {
-            Ok(is_intact) => {
-                Some(Input::Node(NodeInput::Receive { from, message: message.filter(|_| is_intact)? }))
-            }
+            Ok(is_intact) => Some(Input::Node(receive(from, message.filter(|_| is_intact)?))),
             Err(proof) => Some(Input::Amnesia(proof)),
         }
     }
@@ -204,9 +212,8 @@ impl Incarnation {
         if let Err(error) = self.process((now, taken), disk, rng) {
             return Outgoing { ended: Some(error), ..mem::take(&mut self.out) };
         }
-        coalesce(&mut self.out.messages);
-        if self.takes_input() && !self.bugs.trusts_disks() {
-            self.out.greetings = self.host.amnesia.greetings(self.host.node.replica().raft().peers(), local);
+        if self.takes_input() && !self.bugs.trusts_disks() && !self.host.node.raft().is_removed() {
+            self.out.greetings = self.host.amnesia.greetings(self.host.node.raft().peers(), local);
             self.out.greetings.retain(|peer| self.out.messages.iter().all(|(to, _)| to != peer));
         }
         if self.status.is_outdated(&self.host.node) {
@@ -224,34 +231,33 @@ impl Incarnation {
     ) -> Result<(), EndError> {
         if let Some(Writing { since, .. }) = self.writing.take_if(|writing| writing.is_done) {
             disk.syncs.note(Duration::from_micros(now.0 - since.0));
-            let output = self.host.finish(local)?;
-            self.carry_out(output);
+            self.host.finish(local)?;
             self.host.prepare()?;
         }
         while self.takes_input() {
             let Some(input) = self.inbox.pop_front() else { break };
             if let Some(event) = self.event_for(input, now, || disk.write_time(rng))? {
-                self.step(local, event)?;
+                self.step(local, event);
             }
         }
         if self.takes_input() {
-            let output = self.host.node.wake(local)?;
-            self.carry_out(output);
+            self.host.node.wake(local);
         }
-        while self.writing.is_none()
-            && let Some(writes) = self.host.begin()
-        {
-            let output = if writes.is_empty() {
-                // A batch without writes needs no disk.
-                self.host.finish(local)?
-            } else if self.bugs.skips_sync(self.host.node.replica().raft(), self.host.writing()) {
-                self.host.finish_unsynced(local)?
-            } else {
-                self.out.disk = disk.start_write(rng);
-                self.writing = Some(Writing { since: now, is_done: false, stalls: self.out.disk.is_none() });
+        loop {
+            let output = self.host.output();
+            self.carry_out(output, now, disk.physics, rng)?;
+            let writes = self.host.writing();
+            if self.writing.is_some() || writes.is_empty() {
                 break;
-            };
-            self.carry_out(output);
+            }
+            if self.bugs.skips_sync(self.host.node.raft(), writes) {
+                self.host.finish_unsynced(local)?;
+                continue;
+            }
+            let transfer = disk.physics.disk_bandwidth.time_for(writes.iter().map(size_of_write).sum());
+            self.out.disk = disk.start_write(rng).map(|sync| Span(sync.0.saturating_add(transfer.0)));
+            self.writing = Some(Writing { since: now, is_done: false, stalls: self.out.disk.is_none() });
+            break;
         }
         // This write takes no time here, so it waits for a disk without faults.
         if self.writing.is_none() && disk.fault == DiskFault::default() {
@@ -267,10 +273,10 @@ impl Incarnation {
         now: Time,
         mut write_time: impl FnMut() -> Span,
     ) -> Result<Option<NodeInput>, Amnesia> {
-        let raft = self.host.node.replica().raft();
+        let raft = self.host.node.raft();
         Ok(match input {
             Input::Amnesia(proof) => return Err(proof),
-            Input::Node(NodeInput::Receive { from, mut message }) => {
+            Input::Node(NodeInput::Core(CoreInput::Receive { from, mut message })) => {
                 self.bugs.corrupt_message(raft, &mut message);
                 if self.bugs.postpones(raft, from, &message) {
                     self.out.deferred.push((write_time(), Input::Deferred(from, message)));
@@ -280,12 +286,12 @@ impl Incarnation {
                     self.replaces =
                         replaced_after(raft, &message).map(|behind| (now.after(write_time()), behind));
                 }
-                Some(NodeInput::Receive { from, message })
+                Some(receive(from, message))
             }
             Input::Node(event) => Some(event),
             Input::Deferred(from, mut message) => {
                 self.bugs.skip_check(raft, &mut message);
-                Some(NodeInput::Receive { from, message })
+                Some(receive(from, message))
             }
             Input::Request(client, attempt, mut ask) => {
                 self.bugs.corrupt_request(&mut ask);
@@ -297,46 +303,67 @@ impl Incarnation {
     }
 
     /// Passes an event to the core, and then the messages that a host bug injects.
-    fn step(&mut self, local: Time, event: NodeInput) -> Result<(), EndError> {
+    fn step(&mut self, local: Time, event: NodeInput) {
         let heard = match &event {
-            NodeInput::Receive { from, message } if self.bugs.injects_messages() => {
-                Some((self.host.node.replica().raft().clone(), *from, message.clone()))
+            NodeInput::Core(CoreInput::Receive { from, message }) if self.bugs.injects_messages() => {
+                Some((self.host.node.raft().clone(), *from, message.clone()))
             }
             _ => None,
         };
-        let output = self.host.node.step(local, event)?;
-        self.carry_out(output);
-        let Some((before, from, message)) = heard else { return Ok(()) };
-        for (from, message) in
-            self.bugs.inject_messages(&before, self.host.node.replica().raft(), (from, &message))
-        {
-            let output = self.host.node.step(local, NodeInput::Receive { from, message })?;
-            self.carry_out(output);
+        self.host.node.step(local, event);
+        let Some((before, from, message)) = heard else { return };
+        for (from, message) in self.bugs.inject_messages(&before, self.host.node.raft(), (from, &message)) {
+            self.host.node.step(local, receive(from, message));
         }
-        Ok(())
     }
 
-    fn carry_out(&mut self, output: Output) {
-        let raft = self.host.node.replica().raft();
-        self.out.messages.extend(output.messages.into_iter().map(|(to, mut message)| {
-            self.bugs.forge_message(raft, &mut message);
-            (to, message)
-        }));
-        for (request_id, reply) in output.replies {
+    /// Carries out an output. A job changes the files at once, but the node hears of it only after its duration.
+    fn carry_out(
+        &mut self,
+        output: Output,
+        now: Time,
+        physics: &Durations,
+        rng: &mut ChaCha8Rng,
+    ) -> Result<(), EndError> {
+        let Output { mut messages, replies, jobs, .. } = output;
+        for (request_id, reply) in replies {
             if let Some((client, attempt)) = self.tickets.remove(&request_id) {
                 self.out.replies.push((client, attempt, reply));
             }
         }
-        self.out.snapshot = output.snapshot.or(self.out.snapshot.take());
+        for job in jobs {
+            let chunk_bytes = if let Job::Receive(chunk, _) = &job { chunk.data.len() as u64 } else { 0 };
+            let input = match self.host.snapshots.run(job)? {
+                Done::Message(to, message) => {
+                    messages.push((to, message));
+                    continue;
+                }
+                Done::Input(input) => input,
+                Done::Nothing => continue,
+            };
+            let done_at = if let SnapshotInput::Finished(CoreInput::Compact { length, .. }, _) = &input {
+                now.after(physics.snapshot.draw(rng)).after(physics.disk_bandwidth.time_for(*length))
+            } else {
+                self.chunks_stored_at =
+                    self.chunks_stored_at.max(now).after(physics.disk_bandwidth.time_for(chunk_bytes));
+                self.chunks_stored_at
+            };
+            self.out.deferred.push((Span(done_at.0 - now.0), Input::Node(NodeInput::Snapshot(input))));
+        }
+        for (to, mut message) in messages {
+            self.bugs.forge_message(self.host.node.raft(), &mut message);
+            self.out.messages.push((to, message));
+        }
+        Ok(())
     }
 
     fn takes_input(&self) -> bool {
-        self.host.node.replica().accepts_input()
+        self.host.node.driver().accepts_input()
     }
 
     /// Returns the reading of the local clock at which the next timer fires.
     pub fn next_wake(&self) -> Option<Time> {
-        if self.takes_input() { self.host.node.next_wake() } else { None }
+        if self.takes_input() { self.host.node.driver().next_due() } else { None }
     }
 
     /// Ends the process, and returns the disk and the waiting clients. `killed_after` is the number of disk operations
@@ -377,6 +404,19 @@ impl DiskCondition<'_> {
         let took = self.physics.sync.draw(rng);
         let slow = self.fault.delay(f64::from(rng.next_u32()) / f64::from(u32::MAX));
         Span(took.0.saturating_add(micros(slow)))
+    }
+}
+
+fn receive(from: NodeId, message: Message) -> NodeInput {
+    NodeInput::Core(CoreInput::Receive { from, message })
+}
+
+/// Returns the approximate number of bytes that a write adds to the log.
+fn size_of_write(write: &Write) -> u64 {
+    match write {
+        Write::Log { entries, .. } => entries.iter().map(Entry::size).sum(),
+        Write::Snapshot(snapshot) => snapshot.reference.len() as u64,
+        Write::Vote { .. } | Write::Promise(_) => 0,
     }
 }
 

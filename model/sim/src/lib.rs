@@ -5,19 +5,16 @@
 //! on a disk, the reading of a clock. All of it is chosen at random from the seed, so a run can be repeated exactly.
 //!
 //! ```
-//! # use raftlab_core::{Features, NodeId, Span, Time};
+//! # use raftlab_core::{DiskIo, Features, Limits, NodeId, Span, Time, Timing};
 //! # use raftlab_node::kv::Operation;
-//! # use raftlab_node::replica::DiskIo;
-//! # use raftlab_node::timers::Timing;
 //! use raftlab_sim::{ClientRequest, ClientResponse, Durations, JoinMode, NoObserver, Spec, Simulation};
 //!
 //! # let spec = Spec {
 //! #     features: Features::default(),
 //! #     timing: Timing::new(Span(100_000), Span(1_000_000)).unwrap(),
 //! #     disk_io: DiskIo::Parallel,
-//! #     snapshot_entries: 0,
-//! #     max_entries: 64,
-//! #     max_chunk: 4096,
+//! #     compaction: None,
+//! #     limits: Limits::default(),
 //! #     segment_bytes: 1 << 16,
 //! # };
 //! let mut simulation = Simulation::new(42, spec, Durations::default(), Box::new(NoObserver));
@@ -46,13 +43,14 @@
 //! | [`host`] | node, log and disk without a schedule |
 //! | [`client`] | clients that retry, as the real client library does |
 //! | [`host_bugs`] | bugs that a test can give to the hosts |
-//! | [`physics`] | durations without faults |
+//! | [`physics`] | latencies and bandwidths without faults |
 //! | `watch` | observers of the servers |
 //!
 //! # What is real, and what is absent
 //!
-//! Core, node, log and recovery, key-value store, timers, and the injected faults of links, disks and clocks are the code
-//! that real processes run. There are no threads, datagrams are not encoded, and a core needs no time to compute.
+//! Core and driver, node, log and recovery, snapshot files, key-value store, and the injected faults of links, disks and
+//! clocks are the code that real processes run. A datagram has its real size, travels in packets of 1,500 bytes, and needs
+//! the receiver's address. There are no threads, datagrams are not sealed, and a core needs no time to compute.
 
 pub mod client;
 pub mod host;
@@ -66,7 +64,7 @@ mod watch;
 pub use self::client::{ClientId, ClientRequest, ClientResponse, FinishedRequest};
 pub use self::host::Host;
 pub use self::host_bugs::{HostBugs, NoBugs};
-pub use self::physics::{Durations, Latency};
+pub use self::physics::{Bandwidth, Durations, Latency};
 pub use self::server::{JoinMode, Refusal, Spec};
 pub use self::simulation::Simulation;
 pub use self::watch::{NoObserver, SimulationObserver};

@@ -15,15 +15,32 @@ pub struct Latency {
     pub slow_one_in: u32,
 }
 
+/// Speed of a link or a disk, in bytes per second. It must not be 0.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Bandwidth(pub u64);
+
 /// Durations of messages, disk writes and snapshots in a simulation without faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Durations {
     /// Latency of a datagram in one direction, and of a client's request or response.
     pub link: Latency,
-    /// Duration of a write to the log, including the sync.
+    /// Speed of the link between two servers, in each direction.
+    pub link_bandwidth: Bandwidth,
+    /// True if a datagram with a low latency overtakes earlier ones. Otherwise only faults reorder datagrams.
+    pub reorders: bool,
+    /// Speed at which the log is written, and at which a snapshot is written beside it.
+    pub disk_bandwidth: Bandwidth,
+    /// Duration of a small write to the log, including the sync.
     pub sync: Latency,
-    /// Time to serialize a snapshot.
+    /// Time to write a small snapshot.
     pub snapshot: Latency,
+}
+
+impl Bandwidth {
+    /// Returns the time that this many bytes take.
+    pub fn time_for(self, bytes: u64) -> Span {
+        Span(bytes.saturating_mul(1_000_000).div_ceil(self.0))
+    }
 }
 
 impl Latency {
@@ -53,10 +70,13 @@ impl Latency {
 }
 
 impl Default for Durations {
-    /// Returns the durations of servers in one data centre, with disks that sync in less than a millisecond.
+    /// Returns the durations of servers in one data centre, with links of 1 Gbit/s, and disks that sync in less than a millisecond.
     fn default() -> Durations {
         Durations {
             link: Latency::micros(100, 400).slow_one_in(500),
+            link_bandwidth: Bandwidth(125_000_000),
+            reorders: false,
+            disk_bandwidth: Bandwidth(250_000_000),
             sync: Latency::micros(200, 700).slow_one_in(200),
             snapshot: Latency::micros(500, 2000),
         }

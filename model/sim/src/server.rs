@@ -1,19 +1,20 @@
 //! One server: its process, disk, clock and links, and the faults injected into them.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 
-use raftlab_core::{Config, ConfigError, Features, Index, NodeId, Time, Voters, Write};
+use raftlab_core::{
+    Compaction, Config, ConfigError, DiskIo, Features, Index, Limits, NodeId, Time, Timing, Voters, Write,
+};
 use raftlab_node::chaos::{DiskFault, Fault, FaultCounters, Links};
 use raftlab_node::clock::{Clock, TRUE_RATE_PPM};
 use raftlab_node::disk::MemoryDisk;
 use raftlab_node::event::EventKind;
 use raftlab_node::metrics::Metrics;
-use raftlab_node::node::{Node, Settings};
-use raftlab_node::peers::Peers;
-use raftlab_node::replica::{DiskIo, Observer};
+use raftlab_node::node::{Node, Observer, Settings};
+use raftlab_node::peers::{Address, Peers};
 use raftlab_node::status::Status;
 use raftlab_node::syncs::SyncDurations;
-use raftlab_node::timers::Timing;
 use raftlab_node::traffic::Traffic;
 use raftlab_node::wal::{Damage, Identity, Wal};
 use rand_chacha::ChaCha8Rng;
@@ -39,12 +40,10 @@ pub struct Spec {
     pub timing: Timing,
     /// Whether a leader replicates entries while its own disk writes them.
     pub disk_io: DiskIo,
-    /// Number of entries after which a log is compacted, or 0 for never.
-    pub snapshot_entries: u64,
-    /// Maximum number of entries in a message.
-    pub max_entries: usize,
-    /// Maximum number of snapshot bytes in a message.
-    pub max_chunk: usize,
+    /// Moment at which a snapshot is taken; `None` for never.
+    pub compaction: Option<Compaction>,
+    /// Limits on messages and windows.
+    pub limits: Limits,
     /// Size of a log segment in bytes.
     pub segment_bytes: u64,
 }
@@ -81,6 +80,8 @@ pub struct Server {
     pub id: NodeId,
     /// Way in which the server becomes a member, from its next start on.
     pub join_mode: JoinMode,
+    /// Addresses that the server is started with. It learns others from the log, and from datagrams.
+    pub(crate) peers: Peers,
     /// Contents of the disk.
     pub(crate) disk: MemoryDisk,
     /// Last copy of the disk.
@@ -117,11 +118,18 @@ pub struct Server {
     pub(crate) incarnation: Option<Incarnation>,
 }
 
+/// Returns the address of a server: 10.0.0.4:7001 for n4.
+pub fn address_of(id: NodeId) -> Address {
+    let [.., high, low] = id.0.to_be_bytes();
+    Address { peer: SocketAddr::from(([10, 0, high, low], 7001)).into(), http: None }
+}
+
 impl Server {
     pub(crate) fn new(id: NodeId, join_mode: JoinMode, seed: u64, bugs: Arc<dyn HostBugs>) -> Server {
         Server {
             id,
             join_mode,
+            peers: Peers::default(),
             disk: MemoryDisk::default(),
             disk_fault: DiskFault::default(),
             clock: Clock::default(),
@@ -156,6 +164,11 @@ impl Server {
     /// Returns whether the server would answer a request now. A paused server would not.
     pub fn answers(&self) -> bool {
         self.incarnation.as_ref().is_some_and(|incarnation| incarnation.paused_until.is_none())
+    }
+
+    /// Returns whether the process knows the address of another server.
+    pub(crate) fn knows(&self, peer: NodeId) -> bool {
+        self.incarnation.as_ref().is_some_and(|incarnation| incarnation.knows(peer))
     }
 
     /// Returns the metrics of the server, or `None` if it is down or paused.
@@ -196,7 +209,7 @@ impl Server {
         now: Time,
         rng: &mut ChaCha8Rng,
         observer: impl FnOnce() -> Option<Box<dyn Observer>>,
-    ) -> Result<Outgoing, StartError> {
+    ) -> Result<(), StartError> {
         self.end_pause(now);
         if self.disk_fault.stall {
             self.fired.increment(Fault::DiskStall);
@@ -207,18 +220,21 @@ impl Server {
             timing: spec.timing,
             seed: rng.next_u64(),
             disk_io: spec.disk_io,
-            snapshot_entries: spec.snapshot_entries,
+            compaction: spec.compaction,
         };
         let (log, local) = ((identity, spec.segment_bytes), self.clock.now(now));
         if self.bugs.erases_rejected_log() && Wal::open(self.disk.clone(), log.0, log.1).is_err() {
             self.disk = MemoryDisk::default();
         }
-        let (host, first) =
+        let host =
             Host::start(self.disk.clone(), log, self.incarnations + 1, config, settings, local, observer)?;
-        let (incarnation, out) = Incarnation::begin(host, first, (now, local), Arc::clone(&self.bugs));
-        self.incarnation = Some(incarnation);
+        let mut peers = self.peers.clone();
+        if let JoinMode::InitialVoters(voters) = &self.join_mode {
+            voters.iter().for_each(|voter| peers.insert(*voter, address_of(*voter)));
+        }
+        self.incarnation = Some(Incarnation::begin(host, peers, (now, local), Arc::clone(&self.bugs)));
         self.incarnations += 1;
-        Ok(out)
+        Ok(())
     }
 
     /// Records the result of a start, and whether an injected fault explains its error.
@@ -349,10 +365,10 @@ impl Spec {
     pub fn config(&self, id: NodeId, join_mode: &JoinMode) -> Result<Config, ConfigError> {
         let config = match join_mode {
             JoinMode::InitialVoters(initial_voters) => {
-                Config::new(id, Voters::new(initial_voters.iter().copied()), self.max_entries)
+                Config::new(id, Voters::new(initial_voters.iter().copied()))
             }
-            JoinMode::Joining => Config::joining(id, self.max_entries),
+            JoinMode::Joining => Ok(Config::joining(id)),
         };
-        config?.with(self.features).with_max_chunk(self.max_chunk)
+        config?.with(self.features).with_limits(self.limits)
     }
 }

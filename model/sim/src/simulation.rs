@@ -1,9 +1,11 @@
 //! The simulation: servers, links, clients and virtual time.
 //!
-//! `simulation/faults.rs` injects faults, and `simulation/datagrams.rs` carries messages between servers.
+//! `simulation/faults.rs` injects faults, and `simulation/datagrams.rs` carries messages between servers, over the wires of
+//! `simulation/network.rs`.
 
 mod datagrams;
 mod faults;
+mod network;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -13,13 +15,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use raftlab_core::{Config, NodeId, Span, Time};
 use raftlab_node::event::{Event, EventKind};
-use raftlab_node::node::{NodeInput, Request};
+use raftlab_node::node::Request;
 use raftlab_node::queue::Queue;
 use raftlab_node::status::Status;
 use raftlab_node::wire::Received;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 
+use self::network::Wire;
 use crate::client::{
     AttemptResult, ClientId, ClientRequest, Clients, FinishedRequest, NextStep, REQUEST_TIMEOUT,
 };
@@ -27,7 +30,7 @@ use crate::host::StartError;
 use crate::host_bugs::{HostBugs, NoBugs};
 use crate::incarnation::{Incarnation, Input, Outgoing};
 use crate::physics::Durations;
-use crate::server::{JoinMode, Server, Spec};
+use crate::server::{JoinMode, Server, Spec, address_of};
 use crate::watch::SimulationObserver;
 
 /// A function that changes a core's configuration before the server starts, for example to disable a rule.
@@ -44,6 +47,8 @@ pub struct Simulation {
     queue: Queue<Scheduled>,
     rng: ChaCha8Rng,
     servers: BTreeMap<NodeId, Server>,
+    /// Links between servers, by sender and receiver.
+    wires: BTreeMap<(NodeId, NodeId), Wire>,
     clients: Clients,
     notes: Vec<Event>,
     watch: Box<dyn SimulationObserver>,
@@ -65,7 +70,7 @@ enum Scheduled {
     Wakeup { server: NodeId, incarnation: u64 },
     /// The disk finishes a write.
     DiskFinished { server: NodeId, incarnation: u64 },
-    /// A serialized snapshot is ready, or a server acts on a message that a host bug has postponed.
+    /// A job on snapshot files ends, or a server acts on a message that a host bug has postponed.
     Input { server: NodeId, incarnation: u64, input: Box<Input> },
     /// A client's request arrives at a server.
     Request { server: NodeId, client: ClientId, attempt: u64, ask: Request },
@@ -88,6 +93,7 @@ impl Simulation {
             queue: Queue::default(),
             rng: ChaCha8Rng::seed_from_u64(seed),
             servers: BTreeMap::new(),
+            wires: BTreeMap::new(),
             clients: Clients::default(),
             notes: Vec::new(),
             watch,
@@ -160,9 +166,9 @@ impl Simulation {
         for (id, server) in &self.servers {
             (id, server.incarnations, server.is_up()).hash(&mut print);
             if let Some(node) = server.node() {
-                let raft = node.replica().raft();
+                let raft = node.raft();
                 (raft.term(), raft.commit(), raft.log()).hash(&mut print);
-                node.store().snapshot().hash(&mut print);
+                node.store().summary().checksum.hash(&mut print);
             }
         }
         print.finish()
@@ -175,7 +181,9 @@ impl Simulation {
 
     /// Adds a server that is not running yet. Clients know it from now on.
     pub fn add(&mut self, id: NodeId, join_mode: JoinMode) {
-        let server = Server::new(id, join_mode, self.rng.next_u64(), Arc::clone(&self.bugs));
+        let mut server = Server::new(id, join_mode, self.rng.next_u64(), Arc::clone(&self.bugs));
+        // A server that joins is told where the present ones are.
+        self.servers.keys().for_each(|peer| server.peers.insert(*peer, address_of(*peer)));
         self.servers.insert(id, server);
         self.clients.servers.push(id);
     }
@@ -225,12 +233,7 @@ impl Simulation {
         let observer = || watch.server_started(id, incarnation, real);
         let started = server.start(config, &self.spec, self.now, &mut self.rng, observer);
         server.note_start(started.as_ref().err());
-        let out = started.inspect_err(|error| {
-            if matches!(error, StartError::Snapshot(_)) {
-                self.watch.server_ended(id, incarnation, false);
-            }
-        })?;
-        self.carry_out(id, out);
+        started?;
         self.turn(id);
         Ok(())
     }
@@ -370,7 +373,7 @@ impl Simulation {
         let Some(server) = self.servers.get_mut(&id) else { return };
         let out = server.turn(self.now, &self.physics, &mut self.rng);
         if let Some(node) = server.node() {
-            let raft = node.replica().raft();
+            let raft = node.raft();
             (self.now, id, raft.term(), raft.commit(), raft.log().last()).hash(&mut self.fingerprint);
         }
         self.carry_out(id, out);
@@ -391,7 +394,7 @@ impl Simulation {
     }
 
     fn carry_out(&mut self, id: NodeId, out: Outgoing) {
-        let Outgoing { messages, greetings, replies, mut deferred, snapshot, disk, events, ended } = out;
+        let Outgoing { messages, greetings, replies, deferred, disk, events, ended } = out;
         let Some(incarnation) = self.servers.get(&id).map(|server| server.incarnations) else { return };
         for (to, message) in messages {
             self.send(id, to, &message);
@@ -401,12 +404,6 @@ impl Simulation {
         }
         for (client, attempt, reply) in replies {
             self.answer(client, attempt, AttemptResult::Reply(reply));
-        }
-        if let Some(store) = snapshot {
-            let (through, state) = (store.applied().index, store.snapshot().into());
-            let took = self.physics.snapshot.draw(&mut self.rng);
-            deferred.push((took, Input::Node(NodeInput::Snapshot { through, state })));
-            self.note(id, EventKind::Snapshot { through: through.0 });
         }
         for (took, input) in deferred {
             self.queue.push(
@@ -429,7 +426,7 @@ impl Simulation {
 
     fn note(&mut self, server: NodeId, kind: EventKind) {
         let node = self.servers.get(&server).and_then(Server::node);
-        let term = node.map(|node| node.replica().raft().term()).unwrap_or_default();
+        let term = node.map(|node| node.raft().term()).unwrap_or_default();
         self.notes.push(Event { unix_us: self.now.0, server: server.to_string(), term: term.0, kind });
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
 use raftlab_core::NodeId;
-use raftlab_node::replica::Observer;
+use raftlab_node::node::Observer;
 
 /// Observes the cores of a simulation, without influencing them.
 pub trait SimulationObserver: fmt::Debug + Send {

@@ -45,7 +45,12 @@ fn value(value: &str) -> ClientResponse {
 
 /// Returns a cluster of three that has written "1", its leader, and its two followers.
 fn cluster(seed: u64, bugs: Arc<dyn HostBugs>) -> (Simulation, [NodeId; 3]) {
-    let mut simulation = start_cluster(seed, 3, Spec { snapshot_entries: 5, ..spec() }, bugs);
+    let mut simulation = start_cluster(
+        seed,
+        3,
+        Spec { compaction: Some(raftlab_core::Compaction::Entries(5)), ..spec() },
+        bugs,
+    );
     let leader = elect_leader(&mut simulation);
     put(&mut simulation, "1");
     let followers: Vec<_> = servers(3).into_iter().filter(|id| *id != leader).collect();

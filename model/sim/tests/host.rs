@@ -1,10 +1,8 @@
-//! A host that a test controls step by step: writes that survive a crash, and timers that the caller fires.
+//! A host that a test controls step by step: writes that survive a crash.
 
-use raftlab_core::{Config, Durable, NodeId, Span, Term, Time, Timer, Voters, Write};
+use raftlab_core::{Config, DiskIo, Durable, Input, NodeId, Span, Term, Time, Timer, Timing, Voters, Write};
 use raftlab_node::disk::MemoryDisk;
-use raftlab_node::node::{Output, Settings};
-use raftlab_node::replica::DiskIo;
-use raftlab_node::timers::Timing;
+use raftlab_node::node::{NodeInput, Settings};
 use raftlab_node::wal::{Identity, Wal};
 use raftlab_sim::Host;
 
@@ -18,18 +16,16 @@ fn identity() -> Identity {
 }
 
 fn start(disk: MemoryDisk) -> Host {
-    let config = Config::new(N1, Voters::new([1, 2, 3].map(NodeId)), 1).unwrap();
+    let config = Config::new(N1, Voters::new([1, 2, 3].map(NodeId))).unwrap();
     let timing = Timing::new(Span(1), Span(10)).unwrap();
-    let settings = Settings { timing, seed: 1, disk_io: DiskIo::Parallel, snapshot_entries: 0 };
-    Host::start(disk, (identity(), SEGMENT_BYTES), 1, config, settings, Time(0), || None).unwrap().0
+    let settings = Settings { timing, seed: 1, disk_io: DiskIo::Parallel, compaction: None };
+    Host::start(disk, (identity(), SEGMENT_BYTES), 1, config, settings, Time(0), || None).unwrap()
 }
 
 /// Returns a server that has just started an election.
 fn candidate() -> Host {
     let mut host = start(MemoryDisk::default());
-    assert!(host.node.expire(Timer::Election, Time(0)));
-    let output = host.node.wake(Time(0)).unwrap();
-    assert!(output.messages.is_empty(), "the vote must be durable before RequestVote is sent: {output:?}");
+    host.node.step(Time(0), NodeInput::Core(Input::Timeout(Timer::Election)));
     host
 }
 
@@ -38,28 +34,13 @@ fn recover(disk: MemoryDisk) -> Durable {
 }
 
 #[test]
-fn a_timer_fired_by_the_caller_restarts() {
-    let mut host = start(MemoryDisk::default());
-    let due = host.node.next_wake().expect("the timer is running");
-    assert!((Time(10)..Time(21)).contains(&due), "{due:?}");
-    assert!(host.node.expire(Timer::Election, Time(3)));
-    drop(host.node.wake(Time(3)).unwrap());
-    assert_eq!(host.node.replica().raft().term(), Term(1));
-    let again = host.node.next_wake().expect("a candidate needs an election timer");
-    assert!(again >= Time(13), "the timer must restart: {again:?}");
-    assert!(!host.node.expire(Timer::Heartbeat, Time(3)));
-}
-
-#[test]
 fn messages_wait_for_the_disk() {
     let mut host = candidate();
-    let writes = [Write::Vote { term: Term(1), voted_for: Some(N1) }];
-    assert_eq!(host.node.replica().waiting(), Some(&writes[..]));
-    assert_eq!(host.begin(), Some(&writes[..]));
-    assert_eq!(host.node.replica().waiting(), None);
-    let Output { messages, .. } = host.finish(Time(0)).unwrap();
-    assert_eq!(messages.len(), 2);
-    assert!(host.finish(Time(0)).unwrap().messages.is_empty(), "the disk is idle");
+    assert_eq!(host.output().messages, [], "the vote must be durable before RequestVote is sent");
+    assert_eq!(host.writing(), [Write::Vote { term: Term(1), voted_for: Some(N1) }]);
+    host.finish(Time(0)).unwrap();
+    assert_eq!(host.output().messages.len(), 2);
+    assert_eq!(host.writing(), [], "the disk is idle");
     assert_eq!(recover(host.kill(0).crash(|| false)).voted_for, Some(N1));
 }
 
@@ -68,7 +49,7 @@ fn a_crash_keeps_the_finished_disk_operations() {
     let term_after_crash = |has_begun: bool, operations, survives| {
         let mut host = candidate();
         if has_begun {
-            assert!(host.begin().is_some());
+            drop(host.output());
         }
         recover(host.kill(operations).crash(|| survives)).term
     };

@@ -128,7 +128,7 @@ fn dropped_writes_are_lost_even_after_an_orderly_stop() {
         );
         let writes = |simulation: &Simulation| {
             let node = simulation.server(N1).and_then(|server| server.node());
-            node.is_some_and(|node| node.replica().is_writing())
+            node.is_some_and(|node| node.driver().writing().is_some())
         };
         while !writes(&simulation) {
             run_for(&mut simulation, 10);
@@ -374,8 +374,7 @@ impl HostBugs for ReplacesInTwoWrites {
     }
 }
 
-/// A leader resends an entry because it does not know that the follower has it. The follower crashes while it
-/// rewrites the entry.
+/// A follower receives an entry twice, and crashes while it rewrites it.
 #[test]
 fn replacing_entries_in_two_writes_may_lose_them() {
     let lost = |bugs: Arc<dyn HostBugs>| {
@@ -384,13 +383,21 @@ fn replacing_entries_in_two_writes_may_lose_them() {
             let mut simulation = start_cluster(seed, 3, spec(), Arc::clone(&bugs));
             let leader = elect_leader(&mut simulation);
             let follower = servers(3).into_iter().find(|id| *id != leader).unwrap();
-            let cut = LinkFault { cut: true, ..LinkFault::default() };
-            simulation.set_link(follower, leader, cut);
+            run_for(&mut simulation, 50 * MS);
+            simulation.set_link(
+                leader,
+                follower,
+                LinkFault { duplicate: 1.0, delay_ms: 500.0, ..LinkFault::default() },
+            );
             let client = simulation.client(None);
             assert!(matches!(request(&mut simulation, client, put("1")), ClientResponse::Done(_)));
             let written = simulation.status(leader).unwrap().last;
-            // The resent entry is about to arrive, or has just arrived.
-            run_for(&mut simulation, 95 * MS + seed * 500);
+            while simulation.status(follower).unwrap().last < written {
+                simulation.deliver_early(leader, follower, 0);
+                run_for(&mut simulation, 10 * MS);
+            }
+            assert!(simulation.deliver_early(leader, follower, 0), "the second copy");
+            run_for(&mut simulation, 1 + seed * 10);
             let Some(held) = simulation.status(follower).map(|status| status.last) else { continue };
             simulation.kill(follower);
             simulation.start(follower).unwrap();
@@ -409,9 +416,8 @@ fn replacing_entries_in_two_writes_may_lose_old_and_new() {
     let found = |bugs: Arc<dyn HostBugs>| {
         let mut simulation = start_cluster(1, 3, spec(), bugs);
         let old = elect_leader(&mut simulation);
-        let last = |simulation: &Simulation| {
-            simulation.server(old).unwrap().node().unwrap().replica().raft().log().last()
-        };
+        let last =
+            |simulation: &Simulation| simulation.server(old).unwrap().node().unwrap().raft().log().last();
         let (client_of_old_leader, cut) =
             (simulation.client(Some(old)), LinkFault { cut: true, ..LinkFault::default() });
         for other in servers(3).into_iter().filter(|other| *other != old) {

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
+use raftlab_core::Timing;
 use raftlab_core::{Features, Lease, NodeId, ReadMode, Span, Time};
 use raftlab_node::chaos::{DiskFault, Fault, LinkFault};
 use raftlab_node::kv::{Bytes, Operation, Response};
 use raftlab_node::role::Role;
-use raftlab_node::timers::Timing;
 use raftlab_node::wal::Damage;
 use raftlab_sim::host::StartError;
 use raftlab_sim::{ClientRequest, ClientResponse, JoinMode, NoBugs, Simulation, Spec};
@@ -314,7 +314,8 @@ fn a_rolling_restart_with_new_settings_causes_no_stale_read() {
 /// so a follower received no snapshot as long as clients were active.
 #[test]
 fn a_snapshot_is_sent_while_clients_are_active() {
-    let mut simulation = simulation(9, 3, Spec { snapshot_entries: 50, ..spec() });
+    let mut simulation =
+        simulation(9, 3, Spec { compaction: Some(raftlab_core::Compaction::Entries(50)), ..spec() });
     let first = elect_leader(&mut simulation);
     let others: Vec<_> = servers(3).into_iter().filter(|id| *id != first).collect();
     let (next, away) = (others[0], others[1]);

@@ -1,10 +1,13 @@
 //! A load generator that compares raftlab over HTTP with etcd over gRPC. `checks/bench/etcd.sh` starts the systems one
 //! after the other, and runs this program against each. Both get the same closed loop, keys, values and histograms.
+//! `checks/bench/distance.sh` runs [`distance`], which starts the servers itself.
 //!
 //! Each client has a connection of its own. etcd's clients can also share connections (`--connections`), as they
 //! usually do. All clients run on one thread, to leave the other cores to the servers.
 
+mod distance;
 mod etcd;
+mod system;
 mod table;
 
 use std::io::Read;
@@ -13,15 +16,12 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use clap::{Parser, ValueEnum};
-use raftlab_client::client::{Client, EndpointError, Options, Reason, RequestError};
-use raftlab_client::load::{self, Limits, Target};
-use raftlab_node::api::Code;
+use clap::Parser;
+use raftlab_client::load::Limits;
 use raftlab_node::load::{Mix, Plan};
-use raftlab_node::operation::{Action, Outcome};
 use serde_json::json;
 
-use self::etcd::Etcd;
+use self::system::System;
 
 /// Compares raftlab with etcd.
 #[derive(Debug, Parser)]
@@ -35,6 +35,8 @@ enum Command {
     },
     /// Read results of `drive` from stdin and print their medians side by side
     Table,
+    /// Start both systems in turn, measure them with delay, packet loss and a large store, and print a table
+    Distance(distance::Flags),
 }
 
 #[derive(Debug, clap::Args)]
@@ -68,48 +70,11 @@ struct Flags {
     seed: u64,
 }
 
-#[derive(Clone, Copy, Debug, ValueEnum)]
-enum System {
-    Raftlab,
-    Etcd,
-}
-
-/// A connection to the etcd server at this address.
-struct Connection(Etcd, SocketAddr);
-
-impl Target for Connection {
-    async fn operate(&mut self, key: &str, action: &Action) -> Result<Outcome, RequestError> {
-        let Connection(etcd, server) = self;
-        let reason = |status: tonic::Status| {
-            let code = match status.code() {
-                tonic::Code::DeadlineExceeded => Code::TimedOut,
-                tonic::Code::ResourceExhausted => Code::Busy,
-                tonic::Code::Unavailable => {
-                    return Reason::ConnectionLost { server: *server, error: status.to_string() };
-                }
-                _ => Code::Unknown,
-            };
-            Reason::ErrorResponse { server: *server, code, error: status.to_string(), leader: None }
-        };
-        match action {
-            Action::Put(value) => {
-                etcd.put(key, value).await.map_err(reason).map_err(RequestError::Unknown)?;
-                Ok(Outcome::Done)
-            }
-            Action::Get => {
-                let exists = etcd.get(key).await.map_err(reason).map_err(RequestError::NotDone)?;
-                // The benchmark does not need the value itself.
-                Ok(Outcome::Read(exists.then(String::new)))
-            }
-            Action::Cas { .. } | Action::Delete => unreachable!("the benchmark only puts and gets"),
-        }
-    }
-}
-
 #[tokio::main(flavor = "current_thread")]
-async fn main() -> Result<(), Box<dyn std::error::Error>> {
+async fn main() -> anyhow::Result<()> {
     match Command::parse() {
         Command::Drive(flags) => drive(&flags).await?,
+        Command::Distance(flags) => distance::run(&flags).await?,
         Command::Disk { dir } => println!("{}", fsync_latency(&dir)?),
         Command::Table => {
             let mut lines = String::new();
@@ -140,7 +105,7 @@ fn fsync_latency(dir: &Path) -> std::io::Result<String> {
     Ok(format!("sync of 512 bytes: p50 {} us, p99 {} us", micros[500], micros[990]))
 }
 
-async fn drive(flags: &Flags) -> Result<(), Box<dyn std::error::Error>> {
+async fn drive(flags: &Flags) -> anyhow::Result<()> {
     let plan = Plan {
         clients: 0..flags.clients as u64,
         keys: flags.keys,
@@ -152,18 +117,8 @@ async fn drive(flags: &Flags) -> Result<(), Box<dyn std::error::Error>> {
     };
     let duration = Some(Duration::from_secs(flags.seconds));
     let limits = Limits { warm_up: Duration::from_secs(1), duration, operations: None };
-    let mut running = match flags.system {
-        System::Raftlab => load::start(&plan, limits, |id| raftlab(flags, id), |_| {})?,
-        System::Etcd => {
-            let leader = *flags.endpoints.first().ok_or("--endpoints is missing")?;
-            let mut channels = Vec::new();
-            for _ in 0..flags.connections.unwrap_or(flags.clients).clamp(1, flags.clients) {
-                channels.push(Etcd::connect(&leader.to_string()).await?);
-            }
-            let mut shared = channels.into_iter().cycle().map(|etcd| Connection(etcd, leader));
-            load::start(&plan, limits, |_| shared.next().ok_or("no connection"), |_| {})?
-        }
-    };
+    let connections = flags.connections.unwrap_or(flags.clients);
+    let mut running = flags.system.start(&flags.endpoints, &plan, limits, connections, |_| {}).await?;
     let report = running.wait().await;
     // In a mix, the throughput includes the writes, and the latencies are those of the reads.
     let (operation, latencies) = match flags.read_percent {
@@ -174,15 +129,10 @@ async fn drive(flags: &Flags) -> Result<(), Box<dyn std::error::Error>> {
     println!(
         "{}",
         json!({
-            "system": format!("{:?}", flags.system).to_lowercase(), "operation": operation, "clients": flags.clients,
+            "system": flags.system.name(), "operation": operation, "clients": flags.clients,
             "per_second": report.per_second(), "p50_ms": latencies.percentile_ms(50.0), "p99_ms": latencies.percentile_ms(99.0),
             "p999_ms": latencies.percentile_ms(99.9), "errors": report.failed(), "error_kinds": report.errors,
         })
     );
     Ok(())
-}
-
-/// Returns a raftlab client without a session: etcd's clients have none either, and no request is retried.
-fn raftlab(flags: &Flags, id: u64) -> Result<Client, EndpointError> {
-    Client::new(&flags.endpoints, Options { in_session: false, seed: flags.seed + id, ..Options::default() })
 }

@@ -27,8 +27,9 @@ pub fn print(lines: &str) -> Result<(), serde_json::Error> {
     let headings = PAIRS.map(|(heading, ..)| format!("   {heading:>12} {heading:>12}")).concat();
     println!("medium   op     clients    raftlab/s       etcd/s  ratio{headings}  runs");
     for ((medium, operation, clients), systems) in &runs {
-        let value =
-            |system: &str, field: &str| median(systems.get(system).map_or(&[][..], Vec::as_slice), field);
+        let value = |system: &str, field: &str| {
+            median(systems.get(system).into_iter().flatten().filter_map(|run| run[field].as_f64()))
+        };
         let (ours, theirs) = (value("raftlab", "per_second"), value("etcd", "per_second"));
         print!("{medium:8} {operation:5} {clients:>8} {ours:>12.0} {theirs:>12.0} {:>6.2}", ours / theirs);
         for (_, field, places) in PAIRS {
@@ -44,9 +45,9 @@ pub fn print(lines: &str) -> Result<(), serde_json::Error> {
     Ok(())
 }
 
-/// Returns the median of a field over all runs, or NaN if no run has it.
-fn median(runs: &[Value], field: &str) -> f64 {
-    let mut values: Vec<f64> = runs.iter().filter_map(|run| run[field].as_f64()).collect();
+/// Returns the median, or NaN if there are no values.
+pub fn median(values: impl Iterator<Item = f64>) -> f64 {
+    let mut values: Vec<f64> = values.collect();
     values.sort_by(f64::total_cmp);
     values.get(values.len() / 2).copied().unwrap_or(f64::NAN)
 }

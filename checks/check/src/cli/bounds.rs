@@ -36,6 +36,12 @@ pub struct BoundsArgs {
     /// Maximum number of retry rounds, in which a leader resends entries to lagging followers
     #[arg(long, value_name = "N")]
     pub max_retries: Option<u32>,
+    /// Maximum number of times that a leader tells its followers of a commit without waiting for a heartbeat
+    #[arg(long, value_name = "N")]
+    pub max_announcements: Option<u32>,
+    /// Maximum number of times that a server handles two inputs together, and may join its messages
+    #[arg(long, value_name = "N")]
+    pub max_groups: Option<u32>,
     /// Maximum number of crashes; a crashed server restarts at once
     #[arg(long, value_name = "N")]
     pub max_crashes: Option<u32>,
@@ -54,6 +60,12 @@ pub struct BoundsArgs {
     /// Maximum number of log entries in one message
     #[arg(long, value_name = "N", value_parser = RangedU64ValueParser::<usize>::from(1..))]
     pub max_entries: Option<usize>,
+    /// Maximum number of unacknowledged entries for each follower (pipelining)
+    #[arg(long, value_name = "N", value_parser = RangedU64ValueParser::<usize>::from(1..=16))]
+    pub max_window: Option<usize>,
+    /// Maximum number of entries that a leader keeps behind its snapshot for a follower
+    #[arg(long, value_name = "N")]
+    pub max_kept: Option<u32>,
     /// Moment at which disk writes become durable
     #[arg(long, value_parser = one_of(DISKS), value_name = "KIND")]
     pub disk: Option<Disk>,
@@ -152,6 +164,10 @@ impl BoundsArgs {
             max_compactions: self.max_compactions.unwrap_or(bounds.max_compactions),
             max_chunk: self.max_chunk.unwrap_or(bounds.max_chunk),
             max_entries: self.max_entries.unwrap_or(bounds.max_entries),
+            max_announcements: self.max_announcements.unwrap_or(bounds.max_announcements),
+            max_groups: self.max_groups.unwrap_or(bounds.max_groups),
+            max_window: self.max_window.unwrap_or(bounds.max_window),
+            max_kept: self.max_kept.unwrap_or(bounds.max_kept),
             disk: self.disk.unwrap_or(bounds.disk),
             network: self.network.unwrap_or(bounds.network),
             unreduced: self.unreduced || bounds.unreduced,

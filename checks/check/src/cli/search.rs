@@ -86,7 +86,7 @@ pub struct EngineArgs {
     pub timeout: Option<Duration>,
     /// Memory limit, such as 8GiB. There the search stops, or continues on disk with --spill [default: three quarters
     /// of the free memory]
-    #[arg(long, value_name = "SIZE", value_parser = bytes)]
+    #[arg(long, value_name = "SIZE", value_parser = raftlab_units::size)]
     pub max_memory: Option<u64>,
 }
 
@@ -202,18 +202,4 @@ fn cluster(file: &Path, process: usize) -> Result<Cluster, Failure> {
         ))),
         Some(_) => Ok(Cluster::new(process, hosts)),
     }
-}
-
-/// Parses `512MiB`, `8GiB`, or a plain number of bytes.
-fn bytes(text: &str) -> Result<u64, String> {
-    let digits = text.trim_end_matches(char::is_alphabetic);
-    let unit = match &text[digits.len()..] {
-        "" | "B" => 1,
-        "KiB" => 1 << 10,
-        "MiB" => 1 << 20,
-        "GiB" => 1 << 30,
-        unit => return Err(format!("`{unit}` is not a unit of memory; use KiB, MiB or GiB")),
-    };
-    let count: u64 = digits.parse().map_err(|_| format!("`{text}` is not a size such as 512MiB or 8GiB"))?;
-    count.checked_mul(unit).ok_or_else(|| format!("`{text}` is too large"))
 }

@@ -4,10 +4,9 @@
 use std::iter::once;
 use std::mem::discriminant;
 
-use raftlab_core::{Entry, Index, Input, NodeId, Payload, Raft, Snapshot};
+use raftlab_core::{Apply, Entry, Index, Input, NodeId, Payload, Raft, Snapshot};
 use raftlab_model::{Check, CheckResult, Ghosts, Observed};
 
-use super::applied_log::fingerprint;
 use super::properties::When;
 use super::run::Run;
 use super::server::StepResult;
@@ -17,27 +16,32 @@ use super::server::StepResult;
 const COMPARED_MAX: u64 = 1000;
 
 impl Run {
-    /// Records the messages that a server sent, and passes its output to the state machine.
-    pub(super) fn process_output(&mut self, id: NodeId, result: &StepResult) {
+    /// Adds the output of a server's driver to `result`, records its messages, and passes the rest to the state machine.
+    pub(super) fn take_output(&mut self, id: NodeId, result: &mut StepResult) {
+        self.servers.entry(id).and_modify(|server| server.take_output(result));
         for (to, message) in &result.sent {
             self.sent.record(id, *to, message);
         }
-        for outbox in &result.released {
-            if let Some(snapshot) = &outbox.restored {
-                self.restore(id, snapshot);
-            }
-            if !outbox.committed.is_empty() {
-                self.apply(id, &outbox.committed);
+        let mut entries = Vec::new();
+        for apply in &result.apply {
+            match apply {
+                Apply::Entry(entry) => entries.push(entry.clone()),
+                Apply::Restore(snapshot) => {
+                    self.apply(id, &std::mem::take(&mut entries));
+                    self.restore(id, snapshot);
+                }
+                Apply::Read(_) | Apply::TakeSnapshot(_) => {}
             }
         }
+        self.apply(id, &entries);
     }
 
     /// Applies entries to a server's state machine. The first server to apply an index sets what all others must apply
     /// there.
     pub fn apply(&mut self, id: NodeId, entries: &[Entry]) {
-        let Some(server) = self.servers.get_mut(&id) else { return };
+        let Some(server) = self.servers.get_mut(&id).filter(|_| !entries.is_empty()) else { return };
         let (mut ghosts, end_before) = (Ghosts::default(), self.applied_log.end());
-        let term = server.raft.term();
+        let term = server.raft().term();
         for entry in entries {
             let index = entry.id.index;
             if index != server.applied.next() || index > self.applied_log.end().next() {
@@ -55,7 +59,9 @@ impl Run {
         ghosts.applied = entries.iter().map(|entry| self.applied_log.comparable(entry)).collect();
         let expected = (first.0..=last.0).filter_map(|index| self.applied_log.entry(Index(index))).collect();
         let expected = Ghosts { applied: expected, ..Ghosts::default() };
-        let other = self.applied_log.first_applied_by(first).unwrap_or(id);
+        let differs = ghosts.applied.iter().zip(&expected.applied).find(|(own, first)| own != first);
+        let other =
+            differs.and_then(|(own, _)| self.applied_log.first_applied_by(own.id.index)).unwrap_or(id);
         self.check_applied([(id, &ghosts), (other, &expected)], first.prev());
         if self.applied_log.end() > end_before {
             for leader in self.leaders(|leader| leader.term() > term) {
@@ -69,21 +75,23 @@ impl Run {
         let (Some(server), last) = (self.servers.get_mut(&id), snapshot.last) else { return };
         server.applied = last.index;
         server.highest_applied = server.highest_applied.max(server.applied);
-        let restored = server.state_machine.restore(id, snapshot, self.applied_log.digest_at(last.index));
+        server.state_machine.restore(snapshot, &self.snapshots_taken, self.applied_log.digest_at(last.index));
         if self.applied_log.id_at(last.index) != Some(last) {
             let misapplied = Some(Entry { id: last, payload: Payload::Noop });
             self.check_applied([(id, &Ghosts { misapplied, ..Ghosts::default() }); 2], last.index);
-        }
-        if restored.is_err() {
-            self.checks.record(When::Snapshot, &restored);
+        } else if !self.snapshots_taken.contains(snapshot) {
+            self.checks.record(
+                When::Snapshot,
+                &Err(format!("{id} restored a snapshot {snapshot} that no server took")),
+            );
         }
     }
 
     /// Checks the properties that a step could violate.
     pub(super) fn check_step(&mut self, id: NodeId, input: &Input, result: &StepResult) {
         let Some(server) = self.servers.get_mut(&id) else { return };
-        let (was, is, before) = (&server.before, &server.raft, server.before.commit());
-        server.ghosts.note_commit(is, before, self.initial.voters());
+        server.note_commit(self.initial.voters());
+        let (was, is, before) = (&server.before, server.raft(), server.before.commit());
         let is_new_leader = is.is_leader() && (!was.is_leader() || was.term() != is.term());
         let latest = |raft: &Raft| raft.log().changes().next_back().map(|(at, _)| at);
         let has_changed = discriminant(was.role()) != discriminant(is.role())
@@ -123,16 +131,16 @@ impl Run {
     ///
     /// Explains the difference.
     pub fn check_snapshot(&mut self, id: NodeId, snapshot: &Snapshot, is_own: bool) -> CheckResult {
-        let fingerprint = fingerprint(snapshot);
         if !is_own {
-            let is_known = self.snapshots_taken.get(&snapshot.last) == Some(&fingerprint);
             let why = || format!("{id} received a snapshot {snapshot} that no server took");
-            return if is_known { Ok(()) } else { Err(why()) };
+            return if self.snapshots_taken.contains(snapshot) { Ok(()) } else { Err(why()) };
         }
-        self.snapshots_taken.insert(snapshot.last, fingerprint);
+        let on_disks: Vec<_> = self.servers.values().map(|server| server.disk.log.base()).collect();
         let in_force = self.applied_log.membership_at(snapshot.last.index).unwrap_or(&self.initial);
-        let server = self.servers.get_mut(&id);
-        server.map_or(Ok(()), |server| server.state_machine.check_snapshot(id, snapshot, in_force))
+        let Some(server) = self.servers.get_mut(&id) else { return Ok(()) };
+        let checked = server.state_machine.check_snapshot(id, snapshot, in_force);
+        self.snapshots_taken.add(snapshot, &server.state_machine, &on_disks);
+        checked
     }
 
     /// Checks the whole cluster.
@@ -146,7 +154,7 @@ impl Run {
 
     /// Returns the leaders for which `is_wanted` holds.
     fn leaders(&self, is_wanted: impl Fn(&Raft) -> bool) -> Vec<NodeId> {
-        let rafts = self.servers.values().map(|server| &server.raft);
+        let rafts = self.servers.values().map(|server| server.raft());
         rafts.filter(|raft| raft.is_leader() && is_wanted(raft)).map(Raft::id).collect()
     }
 
@@ -154,14 +162,14 @@ impl Run {
     /// applied during its leadership.
     fn check_leader(&mut self, id: NodeId, after: Index) {
         let (leader, log) = (&self.servers[&id], &self.applied_log);
-        let after = after.max(leader.raft.log().base().index).max(log.summarized_to());
+        let after = after.max(leader.raft().log().base().index).max(log.summarized_to());
         // The server that applied most represents all of them, and may be the leader before a restart. Another property
         // checks that all of them applied the same entries.
         let most = self.servers.values().max_by_key(|server| server.highest_applied).unwrap_or(leader);
         let (applied, committed_in) = log.window(after, most.highest_applied);
         let ghosts = Ghosts { applied, committed_in, ..most.ghosts.clone() };
         let all = self.servers.values().map(|server| {
-            let ghosts = if server.raft.id() == most.raft.id() { &ghosts } else { &server.ghosts };
+            let ghosts = if server.raft().id() == most.raft().id() { &ghosts } else { &server.ghosts };
             Observed { ghosts, ..server.observed(after, log) }
         });
         let servers: Vec<_> = once(leader.observed(after, log)).chain(all).collect();
@@ -185,13 +193,13 @@ impl Run {
     /// Checks the matchIndex values of a leader: all of them, or only what its last step changed.
     fn check_match_index(&mut self, id: NodeId, only_changed: bool) {
         let leader = &self.servers[&id];
-        for peer in leader.raft.peers() {
+        for peer in leader.raft().peers() {
             let matched = |raft: &Raft| raft.progress(peer).map(|progress| progress.match_index);
-            let (was, is) = (matched(&leader.before).filter(|_| only_changed), matched(&leader.raft));
+            let (was, is) = (matched(&leader.before).filter(|_| only_changed), matched(leader.raft()));
             let Some(follower) = self.servers.get(&peer).filter(|_| is.is_some() && is != was) else {
                 continue;
             };
-            let after = was.unwrap_or_default().max(leader.raft.log().base().index);
+            let after = was.unwrap_or_default().max(leader.raft().log().base().index);
             let both = [leader, follower].map(|server| server.observed(after, &self.applied_log));
             self.checks.check_servers(When::MatchIndex, &both);
         }
@@ -202,7 +210,7 @@ impl Run {
     pub(super) fn check_cluster(&mut self, id: Option<NodeId>) {
         let all = self.servers.values();
         let all: Vec<_> =
-            all.map(|server| server.observed(server.raft.log().base().index, &self.applied_log)).collect();
+            all.map(|server| server.observed(server.raft().log().base().index, &self.applied_log)).collect();
         let changed = || all.iter().copied().filter(|server| id.is_none_or(|id| id == server.id()));
         let pairs = changed().flat_map(|a| {
             all.iter().filter(move |b| b.id() != a.id()).map(move |b| {

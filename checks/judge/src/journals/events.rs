@@ -10,12 +10,13 @@ use std::mem;
 
 use raftlab_checker::explain::{self, Reason};
 use raftlab_checker::stream;
-use raftlab_core::{AppendResult, Body, Command, Entry, Index, Input, NodeId, Payload, Raft, Timer};
+use raftlab_core::{AppendResult, Body, Command, Entry, Index, Input, NodeId, Payload, Raft, Stored, Timer};
 use raftlab_model::{self as model, StepOutput, Tick};
 use raftlab_node::kv::{self, Operation};
 use raftlab_viewer::stream::{EntryKind, Event, Kind, Mark, Message, ServerState, Stream, Violation};
 
 use super::properties::Violated;
+use super::sent_messages::fingerprint_of;
 use super::server::{Server, StepResult};
 
 /// Number of log entries that a state shows.
@@ -44,8 +45,8 @@ pub struct Events {
     pub is_brief: bool,
     /// Time in microseconds from which all steps are kept: `is_brief` then becomes false.
     pub all_from: Option<u64>,
-    /// Messages on their way, by sender and receiver.
-    in_flight: BTreeMap<(NodeId, NodeId), VecDeque<(u64, raftlab_core::Message)>>,
+    /// Messages on their way, by sender and receiver: their ids and fingerprints.
+    in_flight: BTreeMap<(NodeId, NodeId), VecDeque<(u64, u64)>>,
     messages: u64,
     /// Last state shown for each server, in two forms: the model's, for fast comparison, and the viewer's.
     states: BTreeMap<NodeId, (model::Server, ServerState)>,
@@ -95,8 +96,8 @@ impl Events {
         let started = done.restarts_timer.then(|| self.timers.insert(id, at)).flatten();
         let fires = matches!(cause, Cause::Input(Input::Timeout(Timer::Election)));
         let timeout = started.filter(|_| fires).map(|started| at.saturating_sub(started));
-        let is_commit = server.raft.commit() > self.commit;
-        self.commit = self.commit.max(server.raft.commit());
+        let is_commit = server.raft().commit() > self.commit;
+        self.commit = self.commit.max(server.raft().commit());
         let is_key = is_key(cause, server, done) || self.is_named_step(cause);
         let is_after_fault = self.faults.first().is_some_and(|fault| *fault < at);
         if is_after_fault {
@@ -109,14 +110,14 @@ impl Events {
             let before = self.changed_states(servers, Some(id));
             self.catch_up(id, before);
         }
-        let is_idle = matches!(cause, Cause::Input(Input::Timeout(Timer::Retry | Timer::Quorum)))
+        let is_idle = matches!(cause, Cause::Input(Input::Timeout(Timer::Retry(_) | Timer::Quorum)))
             && done.sent.is_empty()
             && !is_key;
         if is_idle || (self.is_brief && !is_key && !(is_commit && self.is_commit_due)) {
             self.changed.insert(id);
             self.left_out_at = at;
             if is_commit {
-                self.last_commit = Some((at, id, server.raft.commit()));
+                self.last_commit = Some((at, id, server.raft().commit()));
             }
             return;
         }
@@ -128,7 +129,7 @@ impl Events {
         let sent = self.send(id, &done.sent);
         self.changed.insert(id);
         let after = self.changed_states(servers, None);
-        let mark = if server.raft.is_leader() && !server.before.is_leader() {
+        let mark = if server.raft().is_leader() && !server.before.is_leader() {
             Some(Mark::Election)
         } else {
             is_commit.then_some(Mark::Commit)
@@ -179,8 +180,8 @@ impl Events {
         self.list.push(Event { after, ..event });
     }
 
-    /// Adds the messages that server `id` sent in `done` to the last event. They were queued in a disk batch without
-    /// writes, which has no event of its own.
+    /// Adds the messages that server `id` sent in `done` to the last event. They are from an output that did not follow
+    /// a step directly.
     pub fn release(&mut self, id: NodeId, done: &StepResult) {
         // A step that was not kept has changed the server since the last event.
         if done.sent.is_empty() || self.changed.contains(&id) {
@@ -219,7 +220,7 @@ impl Events {
     ) -> BTreeMap<String, ServerState> {
         let changed = mem::take(&mut self.changed).into_iter().filter_map(|id| {
             let server = servers.get(&id)?;
-            let raft = if before == Some(id) { &server.before } else { &server.raft };
+            let raft = if before == Some(id) { &server.before } else { server.raft() };
             Some((id.to_string(), self.changed_state(id, server.in_model(raft))?))
         });
         changed.collect()
@@ -244,7 +245,7 @@ impl Events {
         for (to, message) in sent.iter().filter(is_shown) {
             self.messages += 1;
             let link = self.in_flight.entry((from, *to)).or_default();
-            link.push_back((self.messages, message.clone()));
+            link.push_back((self.messages, fingerprint_of(from, *to, message)));
             if link.len() > IN_FLIGHT_MAX {
                 link.pop_front();
             }
@@ -258,7 +259,8 @@ impl Events {
     /// Removes an arriving message from those on their way, and returns its id. `None` if it is not one of them.
     fn arrive(&mut self, from: NodeId, to: NodeId, message: &raftlab_core::Message) -> Option<u64> {
         let link = self.in_flight.get_mut(&(from, to))?;
-        let place = link.iter().position(|(_, sent)| sent == message)?;
+        let fingerprint = fingerprint_of(from, to, message);
+        let place = link.iter().position(|(_, sent)| *sent == fingerprint)?;
         link.remove(place).map(|(id, _)| id)
     }
 }
@@ -270,12 +272,12 @@ fn event(at: u64, id: NodeId, kind: Kind, label: String, because: &[Reason]) -> 
 /// Returns whether a step has changed the role or the term.
 fn has_new_role(server: &Server) -> bool {
     let standing = |raft: &Raft| (raft.term(), mem::discriminant(raft.role()));
-    standing(&server.before) != standing(&server.raft)
+    standing(&server.before) != standing(server.raft())
 }
 
 /// Returns whether a step is a key step: the events of a long run show only those.
 fn is_key(cause: Cause<'_>, server: &Server, done: &StepResult) -> bool {
-    let (was, is) = (&server.before, &server.raft);
+    let (was, is) = (&server.before, server.raft());
     let standing = |raft: &Raft| (raft.term(), raft.voted_for(), mem::discriminant(raft.role()));
     let truncated = done.unchanged_to.is_some_and(|index| index < was.log().last().index);
     let is_received =
@@ -296,6 +298,7 @@ fn is_key(cause: Cause<'_>, server: &Server, done: &StepResult) -> bool {
 fn is_key_message(message: &raftlab_core::Message) -> bool {
     match &message.body {
         Body::AppendEntries { .. } | Body::SnapshotReply { .. } => false,
+        Body::InstallSnapshot(chunk) => chunk.offset == 0 || chunk.is_last(),
         Body::AppendReply { answer, .. } => matches!(answer, AppendResult::Rejected { .. }),
         _ => true,
     }
@@ -340,7 +343,7 @@ fn describe(
     let output = StepOutput { sent, written: Vec::new() };
     let because = explain::explain(&was, &input, is, &output);
     let (kind, label) = explain::describe(id, &input);
-    let removed = done.unchanged_to.map_or(&[][..], |index| was.raft.log().after(index, usize::MAX));
+    let removed = done.unchanged_to.map_or(&[][..], |index| was.raft().log().after(index, usize::MAX));
     let label = match removed {
         [only] => format!("{id} deletes an uncommitted entry{}", entry_text(only)),
         [first, rest @ ..] => {
@@ -370,7 +373,8 @@ fn model_event(input: &Input) -> model::Event {
         }
         Input::Timeout(Timer::Election) => Tick::Election,
         Input::Timeout(Timer::Heartbeat) => Tick::Heartbeat,
-        Input::Timeout(Timer::Retry) => Tick::Retry,
+        Input::Timeout(Timer::Retry(_)) => Tick::Retry,
+        Input::Timeout(Timer::Commit) => Tick::Announce,
         Input::Timeout(Timer::LeaderContact) => Tick::Contact,
         Input::Timeout(Timer::Quorum) => Tick::Quorum,
         Input::Timeout(Timer::Transfer) => Tick::Abandon,
@@ -379,6 +383,8 @@ fn model_event(input: &Input) -> model::Event {
         Input::Transfer(to) => Tick::Transfer(*to),
         // `Reconfigure` never gets here: `describe` handles it first.
         Input::Reconfigure(_) | Input::Compact { .. } => Tick::Compact,
+        Input::Stored(Stored::Failed(_)) => Tick::FailSnapshot,
+        Input::Stored(_) => Tick::Store,
         Input::Persisted(_) => Tick::Sync,
     })
 }

@@ -109,7 +109,7 @@ impl Figures {
 
     /// Updates the numbers after a step or a restart of `server`, at the time `real` in microseconds.
     pub fn update(&mut self, real: u64, server: &Server) {
-        let (id, raft) = (server.raft.id(), &server.raft);
+        let (id, raft) = (server.raft().id(), server.raft());
         let before = self.terms.insert(id, raft.term());
         if before != Some(raft.term()) {
             let figures = self.servers.entry(id.to_string()).or_default();
@@ -123,7 +123,7 @@ impl Figures {
     }
 
     fn record_advance(&mut self, at_us: u64, id: NodeId, (from, to): (Index, Index), server: &Server) {
-        let raft = &server.raft;
+        let raft = server.raft();
         let voters = raft.membership().voters();
         let held = |voter: NodeId| {
             if voter == id { server.disk.log.last().index } else { matched(raft, voter) }

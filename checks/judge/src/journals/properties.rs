@@ -177,7 +177,7 @@ impl PropertyChecks {
         restarted: bool,
         applied_log: &AppliedLog,
     ) {
-        let (was, is) = (server.before.log(), server.raft.log());
+        let (was, is) = (server.before.log(), server.raft().log());
         let unchanged_to = unchanged_to.unwrap_or(Index(u64::MAX)).min(was.last().index);
         let from = unchanged_to.max(was.base().index).max(is.base().index);
         let after = server.observed(from, applied_log);

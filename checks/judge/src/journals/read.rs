@@ -221,7 +221,7 @@ impl ServerJournals<'_> {
             Some(Record::End { steps }) if *steps != self.position.step => {
                 return Err(self.position.contradiction("the end record has the wrong number of steps"));
             }
-            Some(Record::Batch | Record::End { .. }) | None => self.real,
+            Some(Record::Output | Record::End { .. }) | None => self.real,
         };
         if real < self.real {
             return Err(self.position.contradiction("the time decreases"));

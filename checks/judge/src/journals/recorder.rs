@@ -7,9 +7,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::{io, mem};
 
 use parking_lot::Mutex;
-use raftlab_core::{Body, Config, Durable, Effects, Input, Message, NodeId, Raft, Rule, Time};
+use raftlab_core::{Body, Config, DiskIo, Durable, Effects, Input, Message, NodeId, Raft, Rule, Time};
 use raftlab_node::journal::{CoreConfig, CoreStart, Journal, Record, Step};
-use raftlab_node::replica::Observer;
+use raftlab_node::node::Observer;
 use raftlab_node::wal::Identity;
 
 use super::Journals;
@@ -68,8 +68,8 @@ impl Incarnation {
 }
 
 impl Observer for Incarnation {
-    fn before_recovery(&mut self, config: &Config, durable: &Durable) {
-        let (real_time, config) = (self.real.load(Ordering::Relaxed), CoreConfig::of(config));
+    fn before_recovery(&mut self, config: &Config, disk_io: DiskIo, durable: &Durable) {
+        let (real_time, config) = (self.real.load(Ordering::Relaxed), CoreConfig::of(config, disk_io));
         let start = CoreStart { real_time, config, durable: durable.clone(), outcome: None };
         self.edit(durable.log.entries().len(), |records| records.push(Record::CoreStart(start.into())));
     }
@@ -94,8 +94,8 @@ impl Observer for Incarnation {
         });
     }
 
-    fn batch_taken(&mut self) {
-        self.edit(0, |records| records.push(Record::Batch));
+    fn output_taken(&mut self) {
+        self.edit(0, |records| records.push(Record::Output));
     }
 }
 
@@ -125,13 +125,13 @@ fn save(records: &[Record], dir: &Path, identity: Identity, without: Option<Rule
         Journal::create_with_clock(dir, identity, move || clock.load(Ordering::Relaxed))?;
     let config = start.config.config(identity.server).map_err(io::Error::other)?;
     let config = without.into_iter().fold(config, Config::without);
-    observer.before_recovery(&config, &start.durable);
+    observer.before_recovery(&config, start.config.disk_io, &start.durable);
     let (mut raft, effects) = Raft::recover(config, start.durable.clone());
     observer.after_step(&raft, &effects);
     for record in records {
         let (Record::Step(step, _) | Record::Unfinished(step)) = record else {
-            if *record == Record::Batch {
-                observer.batch_taken();
+            if *record == Record::Output {
+                observer.output_taken();
             }
             continue;
         };

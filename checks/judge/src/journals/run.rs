@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use raftlab_core::{Config, DiskQueue, Durable, Index, Input, LogId, Membership, NodeId, Raft, Span, Voters};
+use raftlab_core::{Config, Driver, Durable, Index, Input, Membership, NodeId, Raft, Span, Voters};
 use raftlab_model::{self as model, Ghosts};
 use raftlab_node::journal::{CoreStart, Record, Step};
 use raftlab_viewer::Verdict;
@@ -16,6 +16,7 @@ use super::read::{self, Position, ServerJournals, missing};
 use super::report::{FindingKind, ReplayFinding, Report, Totals, refused};
 use super::sent_messages::SentMessages;
 use super::server::{Divergence, RecordedOutcome, Server, StepResult};
+use super::state_machine::TakenSnapshots;
 use super::writes::Writes;
 use super::{Journals, Options};
 
@@ -46,15 +47,14 @@ pub struct Run {
     shown: Option<(Figures, Events)>,
     /// Highest commitIndex that any server has had.
     pub(super) highest_commit: Index,
-    /// Fingerprints of the snapshots that servers took themselves, by the last entry of the snapshot.
-    pub(super) snapshots_taken: BTreeMap<LogId, u64>,
+    pub(super) snapshots_taken: TakenSnapshots,
     findings: Vec<ReplayFinding>,
     /// Initial voters of the first server that is one of them.
     initial_voters: Option<Voters>,
     /// Largest initial configuration of any server. Servers that joined later do not know it.
     pub(super) initial: Membership,
     /// Records of incarnations that started from a replaced disk. They are replayed only if the server takes part.
-    held_back: BTreeMap<NodeId, Vec<(Position, Record)>>,
+    held_back: BTreeMap<NodeId, Vec<(Position, Record, bool)>>,
     scratch: Vec<u8>,
 }
 
@@ -95,7 +95,7 @@ impl Run {
         let mut next_full_check = FULL_CHECK_INTERVAL;
         while let Some(journal) = self.earliest(&mut journals) {
             self.take(journal)?;
-            while let Some(Record::Batch | Record::End { .. }) = journal.next {
+            while let Some(Record::Output | Record::End { .. }) = journal.next {
                 self.take(journal)?;
             }
             if self.totals.steps >= next_full_check {
@@ -116,7 +116,7 @@ impl Run {
     /// that is not in `running` is returned as it is after a restart.
     pub fn model_servers(&self, running: &[NodeId]) -> Vec<model::Server> {
         let end = self.applied_log.end();
-        let term = self.servers.values().map(|server| server.raft.term()).max().unwrap_or_default();
+        let term = self.servers.values().map(|server| server.raft().term()).max().unwrap_or_default();
         self.servers
             .iter()
             .map(|(id, server)| {
@@ -124,15 +124,14 @@ impl Run {
                 let applied: Vec<_> = applied.filter_map(|index| self.applied_log.entry(index)).collect();
                 let ghosts =
                     Ghosts { committed_in: vec![term; applied.len()], applied, ..server.ghosts.clone() };
-                let mut model = server.in_model(&server.raft);
-                server.unsynced().writes().iter().for_each(|write| model.disk.apply(write));
-                (model.writing, model.queue) = (None, DiskQueue::default());
+                let (mut raft, mut disk, mut applied) =
+                    (server.raft().clone(), server.disk.clone(), server.applied);
+                server.unsynced().writes().iter().for_each(|write| disk.apply(write));
                 if !running.contains(id) {
-                    (model.raft, _) =
-                        Raft::recover(Arc::new(server.raft.config().clone()), model.disk.clone());
-                    model.applied = model.raft.log().base().index;
+                    (raft, _) = Raft::recover(raft.config().clone(), disk.clone());
+                    applied = raft.log().base().index;
                 }
-                model::Server { ghosts, ..model }
+                model::Server { applied, ghosts, ..model::Server::new(Driver::resume(raft), disk) }
             })
             .collect()
     }
@@ -221,8 +220,15 @@ impl Run {
             }
             _ => {}
         }
-        let Some(held_back) = self.held_back.get_mut(&id) else { return self.replay_record(at, record) };
-        held_back.push((at, record));
+        let has_output =
+            matches!(record, Record::Step(..) | Record::CoreStart(_)) && journal.next == Some(Record::Output);
+        if has_output {
+            journal.advance()?;
+        }
+        let Some(held_back) = self.held_back.get_mut(&id) else {
+            return self.replay_record(at, record, has_output);
+        };
+        held_back.push((at, record, has_output));
         Ok(())
     }
 
@@ -231,28 +237,29 @@ impl Run {
         let Some(server) = self.servers.get(&id).filter(|_| self.options.replaced_disks.contains(&id)) else {
             return false;
         };
-        let (raft, _) = Raft::recover(server.raft.config().clone(), start.durable.clone());
+        let (raft, _) = Raft::recover(server.raft().config().clone(), start.durable.clone());
         !server.can_contain_after_crash(&start.durable)
             && !raft.membership().voters().majority_satisfies(|voter| voter == id)
     }
 
     fn replay_held_back(&mut self, id: NodeId) -> Replayed {
         let mut records = self.held_back.remove(&id).into_iter().flatten();
-        records.try_for_each(|(at, record)| self.replay_record(at, record))
+        records.try_for_each(|(at, record, has_output)| self.replay_record(at, record, has_output))
     }
 
-    fn replay_record(&mut self, at: Position, record: Record) -> Replayed {
+    /// Replays a record. If it `has_output`, the host took an output right after it, which is shown as the result of its step.
+    fn replay_record(&mut self, at: Position, record: Record, has_output: bool) -> Replayed {
         let id = at.id;
         match record {
-            Record::CoreStart(start) => self.start(at, &start),
-            Record::Step(taken, Some(outcome)) => self.step(at, taken, RecordedOutcome::Digest(&outcome)),
-            Record::Step(taken, None) => self.step(at, taken, RecordedOutcome::Unrecorded),
-            Record::Unfinished(taken) => self.step(at, taken, RecordedOutcome::Panic),
-            Record::Batch => {
-                let batch = self.servers.get_mut(&id).map(Server::start_write);
-                let batch = batch.unwrap_or(Err("a disk write starts before the server has started"));
-                let result = batch.map_err(|what| at.contradiction(what))?;
-                self.process_output(id, &result);
+            Record::CoreStart(start) => self.start(at, &start, has_output),
+            Record::Step(taken, Some(outcome)) => {
+                self.step(at, taken, RecordedOutcome::Digest(&outcome), has_output)
+            }
+            Record::Step(taken, None) => self.step(at, taken, RecordedOutcome::Unrecorded, has_output),
+            Record::Unfinished(taken) => self.step(at, taken, RecordedOutcome::Panic, false),
+            Record::Output => {
+                let mut result = StepResult::default();
+                self.take_output(id, &mut result);
                 if let Some((_, events)) = &mut self.shown {
                     events.release(id, &result);
                 }
@@ -263,7 +270,7 @@ impl Run {
     }
 
     /// Replays the start of a process.
-    fn start(&mut self, at: Position, start: &CoreStart) -> Replayed {
+    fn start(&mut self, at: Position, start: &CoreStart, has_output: bool) -> Replayed {
         let (id, config) = (at.id, self.config(at, start)?);
         let is_first = !self.servers.contains_key(&id);
         if is_first && start.durable != Durable::default() {
@@ -277,8 +284,10 @@ impl Run {
         let found = start.durable.log.last().index;
         let truncated_after = confirmed.filter(|confirmed| found < *confirmed).map(|_| found);
         let diverged = |Divergence { why, .. }| at.finding(FindingKind::Diverged, format!("on start: {why}"));
-        let result = self.recover(id, config, start).map_err(diverged)?;
-        self.process_output(id, &result);
+        let mut result = self.recover(id, config, start).map_err(diverged)?;
+        if has_output {
+            self.take_output(id, &mut result);
+        }
         self.record_event(id, start.real_time, Cause::Start, &result);
         if let (Some((_, events)), Some(why)) = (&mut self.shown, lost) {
             let violated = Violated { property: "confirmed writes survive a restart", why, pair: None };
@@ -292,7 +301,7 @@ impl Run {
         }
         self.check_cluster(Some(id));
         self.report_violations(at, || "on start".into());
-        self.servers.entry(id).and_modify(|server| server.before = server.raft.clone());
+        self.servers.entry(id).and_modify(|server| server.before = server.raft().clone());
         Ok(())
     }
 
@@ -361,7 +370,13 @@ impl Run {
     }
 
     /// Replays a step of one server, compares it with the journal, and checks the properties.
-    fn step(&mut self, at: Position, taken: Step, recorded: RecordedOutcome<'_>) -> Replayed {
+    fn step(
+        &mut self,
+        at: Position,
+        taken: Step,
+        recorded: RecordedOutcome<'_>,
+        has_output: bool,
+    ) -> Replayed {
         let id = at.id;
         self.totals.steps += 1;
         if let Input::Receive { from, message } = &taken.input
@@ -378,10 +393,12 @@ impl Run {
             )));
         }
         let Some(server) = self.servers.get_mut(&id) else { return Ok(()) };
-        let result = server
+        let mut result = server
             .step(&taken, recorded, &mut self.scratch)
             .map_err(|divergence| self.diverged(at, &taken, recorded, &divergence))?;
-        self.process_output(id, &result);
+        if has_output {
+            self.take_output(id, &mut result);
+        }
         self.record_event(id, taken.real_time, Cause::Input(&taken.input), &result);
         self.check_step(id, &taken.input, &result);
         self.report_violations(at, || format!("on {:?}", taken.input));

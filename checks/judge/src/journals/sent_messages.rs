@@ -1,18 +1,15 @@
 //! All messages that servers sent, to check that every received message was sent.
 
-use std::collections::HashMap;
+use std::collections::HashSet;
 use std::hash::{BuildHasherDefault, Hasher};
 
-use raftlab_core::{Body, Message, NodeId};
+use raftlab_core::{Body, Chunk, Message, NodeId};
 
 use super::applied_log::fingerprint;
 
 /// Every message that was sent, by fingerprint.
-///
-/// The network may drop entries from the end of an AppendEntries (`wire.rs`). Its fingerprint therefore leaves out the
-/// entries, and the map keeps how many the longest message had. Log Matching checks their contents.
 #[derive(Debug, Default)]
-pub struct SentMessages(HashMap<u64, usize, BuildHasherDefault<FingerprintHasher>>);
+pub struct SentMessages(HashSet<u64, BuildHasherDefault<FingerprintHasher>>);
 
 /// A hasher for fingerprints, which are good hashes already.
 #[derive(Debug, Default)]
@@ -21,24 +18,26 @@ struct FingerprintHasher(u64);
 impl SentMessages {
     /// Records a message.
     pub fn record(&mut self, from: NodeId, to: NodeId, message: &Message) {
-        let (fingerprint, entries) = fingerprint_of(from, to, message);
-        let max_entries = self.0.entry(fingerprint).or_default();
-        *max_entries = entries.max(*max_entries);
+        self.0.insert(fingerprint_of(from, to, message));
     }
 
     /// Returns whether `from` has sent this message.
     pub fn has(&self, from: NodeId, to: NodeId, message: &Message) -> bool {
-        let (fingerprint, entries) = fingerprint_of(from, to, message);
-        self.0.get(&fingerprint).is_some_and(|max_entries| entries <= *max_entries)
+        self.0.contains(&fingerprint_of(from, to, message))
     }
 }
 
-fn fingerprint_of(from: NodeId, to: NodeId, message: &Message) -> (u64, usize) {
+/// Returns the fingerprint of a message. It leaves out the contents of entries, which Log Matching checks, and the bytes of a
+/// snapshot, which are checked when it is complete.
+pub fn fingerprint_of(from: NodeId, to: NodeId, message: &Message) -> u64 {
     match &message.body {
         Body::AppendEntries { prev, entries, commit, round } => {
-            (fingerprint(&(from, to, message.term, prev, commit, round)), entries.len())
+            fingerprint(&(from, to, message.term, prev, commit, round, entries.len()))
         }
-        _ => (fingerprint(&(from, to, message)), 0),
+        Body::InstallSnapshot(Chunk { last, membership, offset, length, data }) => {
+            fingerprint(&(from, to, message.term, last, membership, offset, length, data.len()))
+        }
+        _ => fingerprint(&(from, to, message)),
     }
 }
 

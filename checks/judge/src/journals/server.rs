@@ -1,14 +1,14 @@
 //! Replays one server.
 //!
-//! Its core takes the recorded inputs and must produce the recorded outputs. Around it are the parts that a process has
-//! (`replica.rs`): a disk, the write in progress, and the effects that wait for the disk.
+//! Its driver takes the recorded inputs, and its core must produce the recorded effects. Around it are the parts that a
+//! process has: a disk, the write in progress, and a state machine.
 
 use std::convert::Infallible;
 use std::sync::Arc;
 
 use raftlab_core::{
-    Answer, Config, DiskQueue, Durable, Effects, Index, Input, Message, NodeId, Outbox, Part, Raft, Snapshot,
-    Write,
+    Answer, Apply, Batch, Config, Driver, Durable, Effects, Index, Input, Message, NodeId, Options, Part,
+    Raft, Snapshot, Time, Timer, Voters, Write,
 };
 use raftlab_model::{self as model, AppliedHistory, Ghosts, Observed, panic_message};
 use raftlab_node::journal::{CoreStart, Step, StepDigest};
@@ -18,16 +18,14 @@ use super::state_machine::StateMachine;
 /// A replayed server.
 #[derive(Debug)]
 pub struct Server {
-    /// Core after the last step.
-    pub raft: Raft,
+    /// Driver and core after the last step.
+    pub driver: Driver,
     /// Core before the last step.
     pub before: Raft,
     /// Contents of the disk, counting only the writes that it has confirmed as synced.
     pub disk: Durable,
     /// Batch that the disk is writing.
-    writing: Option<Effects>,
-    /// Effects that wait for the next batch.
-    queue: DiskQueue,
+    writing: Option<Batch>,
     /// Last index that the state machine applied in this incarnation.
     pub applied: Index,
     /// Last index that the state machine applied in any incarnation.
@@ -60,10 +58,10 @@ pub enum RecordedOutcome<'a> {
 /// The effects of a replayed step.
 #[derive(Debug, Default)]
 pub struct StepResult {
-    /// Messages sent.
+    /// Messages sent. The bytes of a snapshot are replaced by zeros.
     pub sent: Vec<(NodeId, Message)>,
     /// Output for the state machine, in order.
-    pub released: Vec<Outbox>,
+    pub apply: Vec<Apply>,
     /// Last index that stayed in the log, if the log changed.
     pub unchanged_to: Option<Index>,
     /// Last index that stayed on disk, if the disk lost entries.
@@ -89,19 +87,18 @@ impl Server {
     ///
     /// Fails if its core does not do what was recorded.
     pub fn start(config: &Arc<Config>, start: &CoreStart) -> Result<(Server, StepResult), Divergence> {
-        let (raft, effects) = recover(config, start)?;
+        let (driver, result) = recover(config, start)?;
         let mut server = Server {
-            before: raft.clone(),
-            raft,
+            before: driver.raft().clone(),
+            driver,
             disk: start.durable.clone(),
             writing: None,
-            queue: DiskQueue::default(),
             applied: Index(0),
             highest_applied: Index(0),
             ghosts: Ghosts::default(),
             state_machine: StateMachine::default(),
         };
-        let result = server.take(effects, StepResult::default());
+        server.note_step();
         Ok((server, result))
     }
 
@@ -112,12 +109,17 @@ impl Server {
     ///
     /// Fails if its core does not do what was recorded.
     pub fn restart(&mut self, config: Arc<Config>, start: &CoreStart) -> Result<StepResult, Divergence> {
-        let (raft, effects) = recover(&config, start)?;
+        let (driver, result) = recover(&config, start)?;
         (self.before, _) = Raft::recover(config, self.disk.clone());
-        (self.raft, self.disk) = (raft, start.durable.clone());
-        (self.writing, self.queue, self.applied) = (None, DiskQueue::default(), Index(0));
-        self.state_machine = StateMachine::default();
-        Ok(self.take(effects, StepResult::default()))
+        (self.driver, self.disk) = (driver, start.durable.clone());
+        (self.writing, self.applied, self.state_machine) = (None, Index(0), StateMachine::default());
+        self.note_step();
+        Ok(result)
+    }
+
+    /// Returns the core after the last step.
+    pub fn raft(&self) -> &Raft {
+        self.driver.raft()
     }
 
     /// Returns whether the disk can contain `found` after a crash.
@@ -129,7 +131,7 @@ impl Server {
             return true;
         }
         let mut disk = self.disk.clone();
-        let mut rest = self.writing.as_ref().map_or(&[][..], Effects::writes);
+        let mut rest = self.writing.as_ref().map_or(&[][..], Batch::writes);
         while !rest.is_empty() {
             let run = rest.iter().take_while(|write| !matches!(write, Write::Snapshot(_))).count().max(1);
             rest[..run].iter().for_each(|write| disk.apply(write));
@@ -143,50 +145,30 @@ impl Server {
 
     /// Returns this server in the form of the model, with `raft` as its core and without ghost variables.
     pub fn in_model(&self, raft: &Raft) -> model::Server {
-        model::Server {
-            raft: raft.clone(),
-            disk: self.disk.clone(),
-            writing: self.writing.clone(),
-            queue: self.queue.clone(),
-            // `raft` can be the core before the entries of the last step were applied.
-            applied: self.applied.min(raft.commit()),
-            machine: None,
-            ghosts: Ghosts::default(),
-            postponed: None,
-            clock: model::Clock::default(),
-            proposed: 0,
-            violation: None,
-        }
+        let mut driver = self.driver.clone();
+        driver.raft_mut().clone_from(raft);
+        // `raft` can be the core before the entries of the last step were applied.
+        let (writing, applied) = (self.writing.clone(), self.applied.min(raft.commit()));
+        model::Server { writing, applied, ..model::Server::new(driver, self.disk.clone()) }
     }
 
     /// Returns the writes that are not synced yet, and what waits for them, such as messages.
     pub fn unsynced(&self) -> Effects {
-        let mut effects = self.writing.clone().unwrap_or_default();
-        if let Some(waiting) = self.queue.waiting() {
-            effects.merge(waiting.clone());
-        }
-        effects
+        let mut all = Effects::default();
+        self.driver.unsynced().for_each(|effects| all.merge(effects.clone()));
+        all
     }
 
-    /// Gives all waiting effects to the disk. Effects without writes are released at once.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the disk is still busy, or nothing is waiting.
-    pub fn start_write(&mut self) -> Result<StepResult, &'static str> {
-        if self.queue.is_writing() {
-            return Err("a disk write starts before the previous one has finished");
-        }
-        let batch = self.queue.next_batch();
-        let batch = batch.ok_or("a disk write starts, but nothing was waiting for the disk")?;
-        let mut result = StepResult::default();
-        if batch.writes().is_empty() {
-            self.queue.finish();
-            result.release(batch);
-        } else {
-            self.writing = Some(batch);
-        }
-        Ok(result)
+    /// Takes the output of the driver, and adds it to `result`. Its batch goes to the disk.
+    pub fn take_output(&mut self, result: &mut StepResult) {
+        let output = self.driver.output();
+        self.writing = output.batch.or(self.writing.take());
+        let chunks = output
+            .chunks_to_send
+            .iter()
+            .map(|chunk| (chunk.to, chunk.message((0..chunk.length).map(|_| 0).collect())));
+        result.sent.extend(output.messages.into_iter().chain(chunks));
+        result.apply.extend(output.apply);
     }
 
     /// Replays one step.
@@ -200,29 +182,36 @@ impl Server {
         recorded: RecordedOutcome<'_>,
         scratch: &mut Vec<u8>,
     ) -> Result<StepResult, Divergence> {
-        let mut finished = StepResult::default();
-        if let Input::Persisted(persisted) = step.input {
+        let mut result = StepResult::default();
+        if let Input::Persisted(_) = step.input {
             let batch = self.writing.take().ok_or("the disk finished a write that never started")?;
-            self.queue.finish();
-            for write in batch.writes() {
-                finished.record_truncation(write, &self.disk);
-                self.disk.apply(write);
-            }
-            if finished.release(batch).persisted != Some(persisted) {
+            let Ok(confirmation) = batch.write(|writes| {
+                for write in writes {
+                    result.record_truncation(write, &self.disk);
+                    self.disk.apply(write);
+                }
+                Ok::<(), Infallible>(())
+            });
+            if confirmation != step.input {
                 return Err("the disk finished another write than the one in progress".into());
             }
         }
-        let core = || self.raft.step(step.now, step.input.clone());
-        let effects = raftlab_model::catch_panic(core).map_err(|panic| Divergence {
+        let mut compared = Ok(());
+        let observer = |raft: &Raft, effects: &Effects| {
+            result.record(effects);
+            compared = match recorded {
+                RecordedOutcome::Panic => Err("the process panicked, but the core does not".into()),
+                RecordedOutcome::Digest(recorded) => compare(recorded, raft, effects, scratch),
+                RecordedOutcome::Unrecorded => Ok(()),
+            };
+        };
+        let core = || self.driver.step_observed(step.now, step.input.clone(), observer);
+        raftlab_model::catch_panic(core).map_err(|panic| Divergence {
             why: format!("the core panics: {}", panic_message(&*panic)),
             core_panicked: true,
         })?;
-        match recorded {
-            RecordedOutcome::Panic => return Err("the process panicked, but the core does not".into()),
-            RecordedOutcome::Digest(recorded) => compare(recorded, &self.raft, &effects, scratch)?,
-            RecordedOutcome::Unrecorded => {}
-        }
-        Ok(self.take(effects, finished))
+        self.note_step();
+        compared.map(|()| result)
     }
 
     /// Repeats the last step on the core in `before`, to prepare for the next step.
@@ -230,47 +219,39 @@ impl Server {
         drop(self.before.step(step.now, step.input));
     }
 
-    /// Adds the `effects` that need not wait for fsync to `result`, and queues the rest for the disk, as a real server
-    /// does.
-    fn take(&mut self, mut effects: Effects, mut result: StepResult) -> StepResult {
-        result.sent.extend(effects.take_at_once());
-        result.answer = effects.answer;
-        result.restarts_timer = effects.restart.contains(&raftlab_core::Timer::Election);
-        for write in effects.writes() {
-            match write {
-                Write::Log { after, .. } => {
-                    result.unchanged_to = Some(result.unchanged_to.map_or(*after, |index| index.min(*after)));
-                }
-                Write::Snapshot(snapshot) => result.snapshots.push(Arc::clone(snapshot)),
-                Write::Vote { .. } | Write::Promise(_) => {}
-            }
-        }
-        result.add(self.queue.release_or_keep(effects));
-        self.ghosts.note_leadership(&self.raft);
-        self.ghosts.highest_commit = self.ghosts.highest_commit.max(self.raft.commit());
-        result
+    /// Records the configuration under which the last step has committed entries, unless it is the `initial` one.
+    pub fn note_commit(&mut self, initial: &Voters) {
+        self.ghosts.note_commit(self.driver.raft(), self.before.commit(), initial);
+    }
+
+    fn note_step(&mut self) {
+        self.ghosts.note_leadership(self.driver.raft());
+        self.ghosts.highest_commit = self.ghosts.highest_commit.max(self.raft().commit());
     }
 
     /// Returns the server as the properties see it, with the log after `after`. `after` must not be before the start of
     /// the log.
     pub fn observed<'a>(&'a self, after: Index, history: &'a dyn AppliedHistory) -> Observed<'a> {
-        let (raft, disk, ghosts, applied) = (&self.raft, &self.disk, &self.ghosts, self.applied);
-        let is_synced = self.writing.is_none() && self.queue.waiting().is_none();
+        let (raft, disk, ghosts, applied) = (self.raft(), &self.disk, &self.ghosts, self.applied);
+        let is_synced = self.driver.unsynced().next().is_none();
         Observed { raft, disk, ghosts, applied, machine: None, after, is_synced, history: Some(history) }
     }
 }
 
 impl StepResult {
-    /// Releases the effects of a finished write.
-    fn release(&mut self, effects: Effects) -> &Outbox {
-        let Ok(outbox) = effects.persist(|_| Ok::<(), Infallible>(()));
-        self.add(outbox)
-    }
-
-    fn add(&mut self, mut outbox: Outbox) -> &Outbox {
-        self.sent.append(&mut outbox.messages);
-        self.released.push(outbox);
-        &self.released[self.released.len() - 1]
+    /// Records what the core asks for in a step.
+    fn record(&mut self, effects: &Effects) {
+        self.answer = effects.answer;
+        self.restarts_timer = effects.restart.contains(&Timer::Election);
+        for write in effects.writes() {
+            match write {
+                Write::Log { after, .. } => {
+                    self.unchanged_to = Some(self.unchanged_to.map_or(*after, |index| index.min(*after)));
+                }
+                Write::Snapshot(snapshot) => self.snapshots.push(Arc::clone(snapshot)),
+                Write::Vote { .. } | Write::Promise(_) => {}
+            }
+        }
     }
 
     /// Records which entries a write removes from the disk.
@@ -288,11 +269,23 @@ impl StepResult {
 }
 
 /// Recovers a core from its disk, and compares the outcome with the recorded one.
-fn recover(config: &Arc<Config>, start: &CoreStart) -> Result<(Raft, Effects), Divergence> {
-    let (raft, effects) = Raft::recover(Arc::clone(config), start.durable.clone());
-    let recorded = start.outcome.as_ref();
-    recorded.map_or(Ok(()), |recorded| compare(recorded, &raft, &effects, &mut Vec::new()))?;
-    Ok((raft, effects))
+fn recover(config: &Arc<Config>, start: &CoreStart) -> Result<(Driver, StepResult), Divergence> {
+    let (mut result, mut compared) = (StepResult::default(), Ok(()));
+    let options = Options { disk_io: start.config.disk_io, ..Options::default() };
+    let driver = Driver::start_observed(
+        Arc::clone(config),
+        start.durable.clone(),
+        options,
+        Time(0),
+        |raft, effects| {
+            result.record(effects);
+            compared = start
+                .outcome
+                .as_ref()
+                .map_or(Ok(()), |recorded| compare(recorded, raft, effects, &mut Vec::new()));
+        },
+    );
+    compared.map(|()| (driver, result))
 }
 
 /// Compares the outcome of a step with the recorded one.

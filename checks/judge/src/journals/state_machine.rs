@@ -1,23 +1,61 @@
 //! Replays the state machine of each server, to check its snapshots.
 //!
 //! A host takes a snapshot in the background, while its state machine applies more entries. So the replayed one waits,
-//! and applies entries only up to the next snapshot.
+//! and applies entries only up to the next snapshot. Journals contain only the length and the checksum of a snapshot, so a
+//! server that restores one continues from the replayed state of the server that took it.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
-use raftlab_core::{Entry, Membership, NodeId, Snapshot};
+use raftlab_core::{Entry, LogId, Membership, NodeId, Snapshot};
 use raftlab_model::CheckResult;
-use raftlab_node::kv::Store;
+use raftlab_node::kv::{Store, Summary};
 
+use super::applied_log::fingerprint;
 use super::figures::Digest;
 
-/// A replayed state machine, which may lag behind that of its server.
+/// Number of snapshots whose states are kept, besides those that a disk holds.
+const STATES_MAX: usize = 64;
+
+/// Snapshots that servers took themselves, by their last entry.
 #[derive(Debug, Default)]
+pub struct TakenSnapshots {
+    fingerprints: BTreeMap<LogId, u64>,
+    states: BTreeMap<LogId, Store>,
+}
+
+/// A replayed state machine, which may lag behind that of its server.
+#[derive(Debug)]
 pub struct StateMachine {
-    store: Store,
+    /// `None` if it was restored from a snapshot so old that its state is no longer kept.
+    store: Option<Store>,
     pending: VecDeque<Entry>,
     /// Digest of everything that the server's state machine has applied, directly or through snapshots.
     pub digest: Digest,
+}
+
+impl TakenSnapshots {
+    /// Adds the snapshot that a state machine was just [checked](StateMachine::check_snapshot) against. `on_disks` are those
+    /// that servers would restart from.
+    pub fn add(&mut self, snapshot: &Snapshot, machine: &StateMachine, on_disks: &[LogId]) {
+        self.fingerprints.insert(snapshot.last, fingerprint(snapshot));
+        self.states.extend(machine.store.clone().map(|store| (snapshot.last, store)));
+        if let Some(old) =
+            self.states.keys().rev().filter(|last| !on_disks.contains(last)).nth(STATES_MAX).copied()
+        {
+            self.states.remove(&old);
+        }
+    }
+
+    /// Returns whether some server took this snapshot.
+    pub fn contains(&self, snapshot: &Snapshot) -> bool {
+        self.fingerprints.get(&snapshot.last) == Some(&fingerprint(snapshot))
+    }
+}
+
+impl Default for StateMachine {
+    fn default() -> StateMachine {
+        StateMachine { store: Some(Store::default()), pending: VecDeque::new(), digest: Digest::default() }
+    }
 }
 
 impl StateMachine {
@@ -28,17 +66,9 @@ impl StateMachine {
     }
 
     /// Replaces the state by that of a snapshot. `digest` is the digest of the entries that the snapshot covers.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the snapshot contains no valid state.
-    pub fn restore(&mut self, id: NodeId, snapshot: &Snapshot, digest: Digest) -> CheckResult {
-        self.digest = digest;
-        let restored = Store::restore(&snapshot.state);
-        self.store =
-            restored.map_err(|error| format!("{id} cannot restore a snapshot {snapshot}: {error}"))?;
+    pub fn restore(&mut self, snapshot: &Snapshot, taken: &TakenSnapshots, digest: Digest) {
+        (self.store, self.digest) = (taken.states.get(&snapshot.last).cloned(), digest);
         self.pending.clear();
-        Ok(())
     }
 
     /// Checks that a snapshot equals the state machine at its last index, and contains the configuration in force
@@ -48,20 +78,25 @@ impl StateMachine {
     ///
     /// Explains the difference.
     pub fn check_snapshot(&mut self, id: NodeId, snapshot: &Snapshot, in_force: &Membership) -> CheckResult {
-        while self.pending.front().is_some_and(|entry| entry.id.index <= snapshot.last.index) {
+        let covered = self.pending.iter().take_while(|entry| entry.id.index <= snapshot.last.index).count();
+        let covered = self.pending.drain(..covered);
+        if let Some(store) = &mut self.store {
             // An entry out of order was already reported as misapplied.
-            let next =
-                self.pending.pop_front().filter(|entry| entry.id.index == self.store.applied().index.next());
-            if let Some(entry) = next {
-                self.store.apply(&entry);
+            for entry in covered {
+                if entry.id.index == store.applied().index.next() {
+                    store.apply(&entry);
+                }
             }
-        }
-        if self.store.applied() != snapshot.last {
-            let applied = self.store.applied();
-            return Err(format!("{id} has a snapshot {snapshot}, but its state machine was at {applied}"));
-        }
-        if self.store.snapshot() != *snapshot.state {
-            return Err(format!("{id} has a snapshot {snapshot} that differs from its state machine"));
+            if store.applied() != snapshot.last {
+                let applied = store.applied();
+                return Err(format!(
+                    "{id} has a snapshot {snapshot}, but its state machine was at {applied}"
+                ));
+            }
+            let Summary { length, checksum } = store.summary();
+            if (length, &checksum[..]) != (snapshot.length, &*snapshot.reference) {
+                return Err(format!("{id} has a snapshot {snapshot} that differs from its state machine"));
+            }
         }
         if *snapshot.membership == *in_force {
             return Ok(());

@@ -9,11 +9,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use raftlab_core::{Config, Durable, Features, Input, Message, NodeId, ReadId, Time, Timer, Voters};
 use raftlab_judge::journals::{Journals, Options, judge};
-use raftlab_node::journal::{Journal, Reader};
+use raftlab_node::journal::Reader;
 use raftlab_node::kv::{Command, Operation};
-use raftlab_node::replica::{DiskIo, Replica, StepOutput};
-use raftlab_node::wal::Identity;
 use raftlab_viewer::Verdict;
+
+use crate::recorded_driver::RecordedDriver;
 
 use super::harness::{Reached, Source};
 
@@ -154,26 +154,26 @@ fn recorded() -> &'static Files {
 
 /// Servers whose messages and writes take no time.
 struct Cluster {
-    servers: Vec<Replica>,
+    servers: Vec<RecordedDriver>,
     in_flight: Vec<(NodeId, NodeId, Message)>,
     now: Time,
 }
 
 fn record(directory: &Path) {
-    let (mut servers, mut journals) = (Vec::new(), Vec::new());
+    let mut servers = Vec::new();
     let clock = std::sync::Arc::new(AtomicU64::new(1));
     for id in [1, 2, 3].map(NodeId) {
         let clock = std::sync::Arc::clone(&clock);
-        let identity = Identity { cluster: 9, server: id };
-        let (journal, recorder) =
-            Journal::create_with_clock(directory, identity, move || clock.fetch_add(1, Ordering::Relaxed))
-                .expect("a journal can be created");
-        let config = Config::new(id, Voters::new([1, 2, 3].map(NodeId)), 8).expect("the server is a voter");
+        let config = Config::new(id, Voters::new([1, 2, 3].map(NodeId))).expect("the server is a voter");
         let config = config.with(Features { check_quorum: true, ..Features::default() });
-        let (server, _) =
-            Replica::recover(config, Durable::default(), DiskIo::Parallel, Some(Box::new(recorder)));
-        servers.push(server);
-        journals.push(journal);
+        let clock = move || clock.fetch_add(1, Ordering::Relaxed);
+        servers.push(RecordedDriver::start(
+            directory,
+            config,
+            Durable::default(),
+            raftlab_core::DiskIo::Parallel,
+            clock,
+        ));
     }
     let mut cluster = Cluster { servers, in_flight: Vec::new(), now: Time(0) };
     let put = |value: &str| {
@@ -187,14 +187,13 @@ fn record(directory: &Path) {
         (0, Input::Timeout(Timer::Heartbeat)),
         (1, Input::Timeout(Timer::Election)),
         (1, put("b")),
-        (1, Input::Timeout(Timer::Retry)),
+        (1, Input::Timeout(Timer::Retry(NodeId(1)))),
     ];
     for (server, input) in inputs {
         cluster.step(server, input);
     }
-    drop(cluster);
-    for journal in journals {
-        journal.close().expect("a journal can be closed");
+    for server in cluster.servers {
+        server.journal.close().expect("a journal can be closed");
     }
 }
 
@@ -211,17 +210,12 @@ impl Cluster {
 
     fn process(&mut self, server: usize, input: Input) {
         self.now = Time(self.now.0 + 1000);
-        let output = self.servers[server].step(self.now, input);
-        self.send(server, output);
-        while let Some(batch) = self.servers[server].batch() {
-            let written = batch.write(|_| Ok::<(), ()>(())).expect("this disk does not fail");
-            let output = self.servers[server].finish(self.now, written);
-            self.send(server, output);
+        let (from, mut next) = (NodeId(server as u64 + 1), Some(input));
+        while let Some(input) = next {
+            self.servers[server].step(self.now, input);
+            let output = self.servers[server].output();
+            self.in_flight.extend(output.messages.into_iter().map(|(to, message)| (from, to, message)));
+            next = output.batch.and_then(|batch| batch.write(|_| Ok::<(), ()>(())).ok());
         }
-    }
-
-    fn send(&mut self, server: usize, output: StepOutput) {
-        let from = NodeId(server as u64 + 1);
-        self.in_flight.extend(output.messages.into_iter().map(|(to, message)| (from, to, message)));
     }
 }

@@ -4,12 +4,12 @@
 use std::collections::BTreeMap;
 
 use raftlab_core::{
-    Config, Durable, Entry, Index, LogId, Membership, NodeId, Payload, Raft, Snapshot, Term, Voters,
+    Config, DiskIo, Durable, Entry, Index, LogId, Membership, NodeId, Payload, Raft, Snapshot, Term, Voters,
 };
 use raftlab_judge::journals::run::Run;
 use raftlab_judge::journals::{Journals, Options};
 use raftlab_node::journal::{CoreConfig, CoreStart, Record, StepDigest};
-use raftlab_node::kv::Store;
+use raftlab_node::kv::{Store, Summary};
 
 use crate::wording::wording;
 
@@ -17,11 +17,15 @@ const N1: NodeId = NodeId(1);
 
 /// Returns a run with n1 alone, one of three initial voters.
 fn run() -> Run {
-    let config = Config::new(N1, initial_membership().voters().clone(), 1).unwrap();
+    let config = Config::new(N1, initial_membership().voters().clone()).unwrap();
     let (raft, effects) = Raft::recover(config.clone(), Durable::default());
     let outcome = Some(StepDigest::of(&raft, &effects, &mut Vec::new()));
-    let start =
-        CoreStart { real_time: 0, config: CoreConfig::of(&config), durable: Durable::default(), outcome };
+    let start = CoreStart {
+        real_time: 0,
+        config: CoreConfig::of(&config, DiskIo::Parallel),
+        durable: Durable::default(),
+        outcome,
+    };
     let journals = BTreeMap::from([(N1, vec![vec![Record::CoreStart(start.into())]])]);
     let mut run = Run::new(&Options::default());
     assert!(run.replay(&Journals::Records(journals)).is_err(), "the others have no journals");
@@ -43,7 +47,8 @@ fn snapshot() -> Snapshot {
         store.apply(&entry);
     }
     let (last, membership) = (store.applied(), initial_membership().into());
-    Snapshot { last, membership, state: store.snapshot().into() }
+    let Summary { length, checksum } = store.summary();
+    Snapshot { last, membership, length, reference: checksum.into() }
 }
 
 #[test]
@@ -58,7 +63,7 @@ fn a_snapshot_must_match_the_state_machine_and_the_configuration() {
     let early = Snapshot { last: LogId::new(Term(1), Index(2)), ..snapshot() };
     let why = run.check_snapshot(N1, &early, true).unwrap_err();
     wording(&why);
-    let wrong = Snapshot { state: vec![1].into(), ..snapshot() };
+    let wrong = Snapshot { reference: vec![1].into(), ..snapshot() };
     assert!(run.check_snapshot(N1, &wrong, true).is_err());
 }
 
@@ -70,7 +75,7 @@ fn a_received_snapshot_must_have_been_taken_by_a_server() {
     run.apply(N1, &entries());
     assert_eq!(run.check_snapshot(N1, &snapshot(), true), Ok(()));
     assert_eq!(run.check_snapshot(N1, &snapshot(), false), Ok(()));
-    let other = Snapshot { state: vec![1].into(), ..snapshot() };
+    let other = Snapshot { reference: vec![1].into(), ..snapshot() };
     assert!(run.check_snapshot(N1, &other, false).is_err());
 }
 
@@ -108,12 +113,15 @@ fn a_restored_snapshot_must_cover_applied_entries() {
         let entries = entries.to_vec();
         violations(move |run| {
             run.apply(N1, &entries);
+            if entries.len() == 3 {
+                assert_eq!(run.check_snapshot(N1, &snapshot(), true), Ok(()));
+            }
             run.restore(N1, &snapshot());
         })
     };
     assert_eq!(after(&entries()), [""; 0]);
     assert_eq!(after(&entries()[..2]), ["State Machine Safety"], "no server has applied these entries");
-    let broken = Snapshot { state: vec![9].into(), ..snapshot() };
+    let broken = Snapshot { reference: vec![9].into(), ..snapshot() };
     let broken = |run: &mut Run| {
         run.apply(N1, &entries());
         run.restore(N1, &broken);

@@ -7,13 +7,14 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use raftlab_core::{Config, Durable, Message, NodeId, Rule, Span, Time, Voters};
+use raftlab_core::{
+    Config, DiskIo, Durable, Input, Limits, Message, NodeId, Rule, Span, Time, Timing, Voters,
+};
 use raftlab_judge::journals::{IncarnationId, Options, Report};
+use raftlab_node::disk::MemoryDisk;
 use raftlab_node::journal::Journal;
-use raftlab_node::kv::Store;
-use raftlab_node::node::{Node, NodeInput, Output, Request, RequestId, Settings};
-use raftlab_node::replica::DiskIo;
-use raftlab_node::timers::Timing;
+use raftlab_node::node::{Node, NodeInput, Request, RequestId, Settings};
+use raftlab_node::snapshots::{self, Done, Job, Snapshots};
 use raftlab_node::wal::Identity;
 
 use super::world::{MS, validate};
@@ -21,6 +22,7 @@ use super::world::{MS, validate};
 struct Process {
     node: Node,
     journal: Journal,
+    snapshots: Snapshots<MemoryDisk>,
 }
 
 /// A cluster of real nodes that record journals.
@@ -30,6 +32,8 @@ pub struct ManualCluster {
     pub disks: BTreeMap<u64, Durable>,
     /// Messages sent but not delivered yet: sender, receiver, message.
     pub messages: Vec<(u64, u64, Message)>,
+    /// Snapshot files of each server.
+    files: BTreeMap<u64, MemoryDisk>,
     without: Option<Rule>,
     initial_voters: u64,
     now: Arc<AtomicU64>,
@@ -44,6 +48,7 @@ impl ManualCluster {
             killed: BTreeSet::new(),
             disks: (1..=initial_voters).map(|id| (id, Durable::default())).collect(),
             messages: Vec::new(),
+            files: BTreeMap::new(),
             without,
             initial_voters,
             now: Arc::default(),
@@ -59,19 +64,21 @@ impl ManualCluster {
 
     pub fn start(&mut self, id: u64) {
         let voters = Voters::new((1..=self.initial_voters).map(NodeId));
-        let config = Config::new(NodeId(id), voters, 1).unwrap();
+        let config = Config::new(NodeId(id), voters).unwrap();
+        let config = config.with_limits(Limits { message_entries: 1, ..Limits::default() }).unwrap();
         let config = self.without.iter().fold(config, |config, rule| config.without(*rule));
         let timing = Timing::new(Span(10 * MS), Span(100 * MS)).unwrap();
-        let settings = Settings { timing, seed: id, disk_io: DiskIo::Parallel, snapshot_entries: 0 };
+        let settings = Settings { timing, seed: id, disk_io: DiskIo::Parallel, compaction: None };
         let identity = Identity { cluster: 7, server: NodeId(id) };
         let (now, clock) = (self.tick(), Arc::clone(&self.now));
         let true_time = move || clock.load(Ordering::Relaxed);
         let (journal, recorder) = Journal::create_with_clock(&self.dir, identity, true_time).unwrap();
         let observer = Some(Box::new(recorder) as _);
-        let disk = self.disks[&id].clone();
-        let (node, output) = Node::recover(config, disk, Store::default(), settings, now, observer).unwrap();
-        self.processes.insert(id, Process { node, journal });
-        self.carry_out(id, output);
+        let (disk, files) = (self.disks[&id].clone(), self.files.entry(id).or_default().clone());
+        let store = snapshots::load(&files, disk.snapshot.as_deref()).unwrap();
+        let node = Node::recover(config, disk, store, settings, now, observer);
+        self.processes.insert(id, Process { node, journal, snapshots: Snapshots::new(files) });
+        self.carry_out(id);
     }
 
     pub fn kill(&mut self, id: u64) {
@@ -102,30 +109,35 @@ impl ManualCluster {
         validate(&self.dir, &Options { killed: self.killed.clone(), without, ..Options::default() })
     }
 
-    fn carry_out(&mut self, id: u64, output: Output) {
-        let mut outputs = vec![output];
-        while let Some(output) = outputs.pop() {
+    fn carry_out(&mut self, id: u64) {
+        loop {
             let now = self.tick();
-            let Process { node, journal } = self.processes.get_mut(&id).unwrap();
+            let Process { node, journal, snapshots } = self.processes.get_mut(&id).unwrap();
+            let (mut output, disk) = (node.output(), self.disks.get_mut(&id).unwrap());
             journal.flush().unwrap();
-            self.messages.extend(output.messages.into_iter().map(|(to, message)| (id, to.0, message)));
-            if let Some(batch) = node.batch() {
-                journal.flush().unwrap();
-                let disk = self.disks.get_mut(&id).unwrap();
-                let written = batch.write(|writes| {
-                    for write in writes {
-                        disk.apply(write);
-                    }
-                    Ok::<(), ()>(())
-                });
-                outputs.push(node.finish(now, written.unwrap()).unwrap());
+            let written = output.batch.map(|batch| {
+                batch.writes().iter().for_each(|write| disk.apply(write));
+                NodeInput::Core(batch.write(|_| Ok::<(), ()>(())).unwrap())
+            });
+            let mut inputs = Vec::from_iter(written);
+            for job in output.jobs {
+                match snapshots.run(job).unwrap() {
+                    Done::Message(to, message) => output.messages.push((to, message)),
+                    Done::Input(input) => inputs.push(NodeInput::Snapshot(input)),
+                    Done::Nothing => {}
+                }
             }
+            self.messages.extend(output.messages.into_iter().map(|(to, message)| (id, to.0, message)));
+            if inputs.is_empty() {
+                return;
+            }
+            inputs.into_iter().for_each(|input| node.step(now, input));
         }
     }
 
     /// Lets the election timer of one server expire.
     pub fn election_timeout(&mut self, id: u64) {
-        let term = |cluster: &ManualCluster| cluster.processes[&id].node.replica().raft().term();
+        let term = |cluster: &ManualCluster| cluster.processes[&id].node.raft().term();
         let before = term(self);
         while term(self) == before {
             self.fire_next_timer(id);
@@ -141,26 +153,26 @@ impl ManualCluster {
     }
 
     fn fire_next_timer(&mut self, id: u64) {
-        let due = self.processes[&id].node.next_wake().unwrap();
+        let due = self.processes[&id].node.driver().next_due().unwrap();
         self.now.fetch_max(due.0, Ordering::Relaxed);
         let now = self.tick();
-        let output = self.processes.get_mut(&id).unwrap().node.wake(now).unwrap();
-        self.carry_out(id, output);
+        self.processes.get_mut(&id).unwrap().node.wake(now);
+        self.carry_out(id);
     }
 
     pub fn event(&mut self, id: u64, event: NodeInput) {
         let now = self.tick();
-        let output = self.processes.get_mut(&id).unwrap().node.step(now, event).unwrap();
-        self.carry_out(id, output);
+        self.processes.get_mut(&id).unwrap().node.step(now, event);
+        self.carry_out(id);
     }
 
     /// Kills the server after its disk has written the effects of an event, but before the server gets the
     /// confirmation.
     pub fn crash_in_write(&mut self, id: u64, event: NodeInput) {
         let now = self.tick();
-        let Process { node, journal } = self.processes.get_mut(&id).unwrap();
-        drop(node.step(now, event).unwrap());
-        let batch = node.batch().unwrap();
+        let Process { node, journal, .. } = self.processes.get_mut(&id).unwrap();
+        node.step(now, event);
+        let batch = node.output().batch.unwrap();
         journal.flush().unwrap();
         let disk = self.disks.get_mut(&id).unwrap();
         batch.writes().iter().for_each(|write| disk.apply(write));
@@ -171,7 +183,7 @@ impl ManualCluster {
     pub fn panic_on(&mut self, id: u64, event: NodeInput) {
         let now = self.tick();
         let mut process = self.processes.remove(&id).unwrap();
-        let result = catch_unwind(AssertUnwindSafe(|| drop(process.node.step(now, event))));
+        let result = catch_unwind(AssertUnwindSafe(|| process.node.step(now, event)));
         assert!(result.is_err(), "the core does not panic");
     }
 
@@ -186,7 +198,7 @@ impl ManualCluster {
         self.messages = later;
         assert!(!now.is_empty(), "n{from} has sent nothing to n{to}");
         for (from, to, message) in now {
-            self.event(to, NodeInput::Receive { from: NodeId(from), message });
+            self.event(to, receive(from, message));
         }
     }
 
@@ -201,17 +213,25 @@ impl ManualCluster {
     }
 
     pub fn commit(&self, id: u64) -> u64 {
-        self.processes[&id].node.replica().raft().commit().0
+        self.processes[&id].node.raft().commit().0
     }
 
     pub fn is_leader(&self, id: u64) -> bool {
-        self.processes[&id].node.replica().raft().is_leader()
+        self.processes[&id].node.raft().is_leader()
     }
 
-    pub fn snapshot(&self, id: u64) -> NodeInput {
-        let store = self.processes[&id].node.store();
-        NodeInput::Snapshot { through: store.applied().index, state: store.snapshot().into() }
+    /// Writes a snapshot file, and returns the input that reports it.
+    pub fn snapshot(&mut self, id: u64) -> NodeInput {
+        let Process { node, snapshots, .. } = self.processes.get_mut(&id).unwrap();
+        let Ok(Done::Input(input)) = snapshots.run(Job::Take(node.store().clone())) else {
+            panic!("no snapshot")
+        };
+        NodeInput::Snapshot(input)
     }
+}
+
+pub fn receive(from: u64, message: Message) -> NodeInput {
+    NodeInput::Core(Input::Receive { from: NodeId(from), message })
 }
 
 /// Returns a cluster of one server, which is leader and has committed an entry.

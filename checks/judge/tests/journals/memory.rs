@@ -146,9 +146,9 @@ fn an_incomplete_journal_in_memory_is_refused() {
 fn a_recorder_keeps_the_input_on_which_the_core_panicked() {
     let recorder = Recorder::default();
     let mut observer = recorder.start(NodeId(1), &Arc::default());
-    let config = Config::new(NodeId(1), Voters::new([NodeId(1)]), 1).unwrap();
+    let config = Config::new(NodeId(1), Voters::new([NodeId(1)])).unwrap();
     let (mut raft, effects) = {
-        observer.before_recovery(&config, &Durable::default());
+        observer.before_recovery(&config, raftlab_core::DiskIo::Parallel, &Durable::default());
         raftlab_core::Raft::recover(config, Durable::default())
     };
     observer.after_step(&raft, &effects);
@@ -159,13 +159,13 @@ fn a_recorder_keeps_the_input_on_which_the_core_panicked() {
         effects
     };
     drop(step(Input::Timeout(Timer::Election)));
-    observer.before_step(Time(0), &Input::Timeout(Timer::Retry));
+    observer.before_step(Time(0), &Input::Timeout(Timer::Heartbeat));
     let journals::Journals::Records(kept) = recorder.take() else { panic!("the records are in memory") };
     let kept = &kept[&NodeId(1)][0];
     let kinds = kept.iter().map(|record| match record {
         Record::CoreStart(start) => start.outcome.is_none().into(),
         Record::Step(_, outcome) => 10 + u8::from(outcome.is_none()),
-        Record::Unfinished(step) if step.input == Input::Timeout(Timer::Retry) => 2,
+        Record::Unfinished(step) if step.input == Input::Timeout(Timer::Heartbeat) => 2,
         _ => 99,
     });
     assert_eq!(kinds.collect::<Vec<u8>>(), [1, 11, 2]);

@@ -2,12 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use raftlab_core::DiskIo;
 use raftlab_core::NodeId;
 use raftlab_judge::journals::When;
-use raftlab_node::node::NodeInput;
-use raftlab_node::replica::DiskIo;
 
-use super::manual_cluster::ManualCluster;
+use super::manual_cluster::{ManualCluster, receive};
 use super::world::{VERIFIED, grade, put, run_with_faults, scratch, validate};
 use crate::share::{Share, long_test};
 
@@ -18,6 +17,11 @@ fn correct_servers_pass_and_every_property_is_checked(share: Share) {
         let dir = scratch(&format!("story-{seed}"));
         let mut world =
             run_with_faults(&dir, seed, if seed % 4 == 0 { DiskIo::Inline } else { DiskIo::Parallel });
+        // The random faults do not always hit the leader.
+        let successor =
+            raftlab_core::NodeId(if world.leader().is_some_and(|leader| leader.0 == 4) { 3 } else { 4 });
+        world.send(raftlab_node::node::Request::Transfer(successor));
+        world.run(500);
         world.stop();
         let report = validate(&dir, &world.options());
         assert_eq!(grade(&report), VERIFIED, "seed {seed}: {:#?}", report.findings);
@@ -55,7 +59,7 @@ fn a_disk_may_contain_an_unconfirmed_write() {
     let mut cluster = ManualCluster::new(&dir, 3, None);
     cluster.election_timeout(2);
     let (_, _, message) = cluster.messages.remove(0);
-    cluster.crash_in_write(1, NodeInput::Receive { from: NodeId(2), message });
+    cluster.crash_in_write(1, receive(2, message));
     assert_eq!(
         cluster.disks[&1].voted_for,
         Some(NodeId(2)),

@@ -1,8 +1,8 @@
 //! Properties, and the moments at which they are checked.
 
 use raftlab_core::{
-    Command, Config, Durable, Entry, Index, Input, LogId, NodeId, Payload, Raft, Snapshot, Term, Time, Timer,
-    Voters, Write,
+    Command, Config, DiskIo, Durable, Entry, Index, Input, LogId, NodeId, Payload, Raft, Snapshot, Term,
+    Time, Timer, Voters, Write,
 };
 use raftlab_judge::journals::applied_log::AppliedLog;
 use raftlab_judge::journals::properties::{CheckedProperty, MOMENTS, PropertyChecks, When};
@@ -21,11 +21,15 @@ fn every_listed_moment_is_that_of_a_property() {
 
 /// Returns n1, the only server of its cluster.
 fn single_server() -> Server {
-    let config = Config::new(NodeId(1), Voters::new([NodeId(1)]), 1).unwrap();
+    let config = Config::new(NodeId(1), Voters::new([NodeId(1)])).unwrap();
     let (raft, effects) = Raft::recover(config.clone(), Durable::default());
     let outcome = Some(StepDigest::of(&raft, &effects, &mut Vec::new()));
-    let start =
-        CoreStart { real_time: 0, config: CoreConfig::of(&config), durable: Durable::default(), outcome };
+    let start = CoreStart {
+        real_time: 0,
+        config: CoreConfig::of(&config, DiskIo::Parallel),
+        durable: Durable::default(),
+        outcome,
+    };
     Server::start(&config.into(), &start).unwrap().0
 }
 
@@ -35,16 +39,16 @@ fn a_leader_that_truncates_its_log_is_found() {
     let mut server = single_server();
     let mut token = None;
     for input in [Input::Timeout(Timer::Election), Input::Propose(Command::new(b"a"))] {
-        let effects = server.raft.step(Time(0), input);
+        let effects = server.driver.raft_mut().step(Time(0), input);
         token = token.or(effects.persist(|_| Ok::<(), ()>(())).unwrap().persisted);
-        drop(server.raft.step(Time(0), Input::Persisted(token.unwrap())));
+        drop(server.driver.raft_mut().step(Time(0), Input::Persisted(token.unwrap())));
     }
-    assert_eq!((server.raft.is_leader(), server.raft.log().last().index), (true, Index(2)));
-    server.before = server.raft.clone();
+    assert_eq!((server.raft().is_leader(), server.raft().log().last().index), (true, Index(2)));
+    server.before = server.raft().clone();
     let (mut checks, applied_log) = (PropertyChecks::default(), AppliedLog::default());
     checks.check_step(&server, None, false, &applied_log);
     assert_eq!(checks.new_violations(), []);
-    server.raft.forget_after(Index(1));
+    server.driver.raft_mut().forget_after(Index(1));
     checks.check_step(&server, Some(Index(1)), false, &applied_log);
     let violations = checks.new_violations();
     assert_eq!(
@@ -67,8 +71,8 @@ impl AppliedHistory for FakeHistory {
 fn entries_in_a_snapshot_are_compared_with_the_applied_log() {
     let mut server = single_server();
     let last = LogId::new(Term(1), Index(3));
-    let membership = server.raft.config().initial_membership().clone().into();
-    let snapshot = Snapshot { last, membership, state: vec![0; 64].into() };
+    let membership = server.raft().config().initial_membership().clone().into();
+    let snapshot = Snapshot { last, membership, length: 64, reference: vec![0; 4].into() };
     server.disk.apply(&Write::Snapshot(snapshot.into()));
     let entry = Entry { id: LogId::new(Term(1), Index(2)), payload: Payload::Noop };
     for holds in [true, false] {

@@ -9,7 +9,7 @@ fn entry(index: u64, value: &str) -> Entry {
 }
 
 #[test]
-fn a_sent_append_entries_may_lose_entries_but_not_gain_any() {
+fn a_sent_append_entries_neither_loses_nor_gains_entries() {
     let (n1, n2) = (NodeId(1), NodeId(2));
     let append = |entries: &[Entry], commit| {
         let (prev, round) = (LogId::ZERO, raftlab_core::Round(0));
@@ -19,8 +19,8 @@ fn a_sent_append_entries_may_lose_entries_but_not_gain_any() {
     let entries = [entry(1, "a"), entry(2, "b"), entry(3, "c")];
     let mut sent = SentMessages::default();
     sent.record(n1, n2, &append(&entries[..2], 0));
-    assert!(sent.has(n1, n2, &append(&entries[..2], 0)) && sent.has(n1, n2, &append(&entries[..1], 0)));
+    assert!(sent.has(n1, n2, &append(&entries[..2], 0)) && !sent.has(n1, n2, &append(&entries[..1], 0)));
     assert!(!sent.has(n1, n2, &append(&entries, 0)), "more entries than were sent");
-    assert!(!sent.has(n1, n2, &append(&entries[..1], 1)), "another commitIndex");
-    assert!(!sent.has(n2, n1, &append(&entries[..1], 0)), "the opposite direction");
+    assert!(!sent.has(n1, n2, &append(&entries[..2], 1)), "another commitIndex");
+    assert!(!sent.has(n2, n1, &append(&entries[..2], 0)), "the opposite direction");
 }

@@ -7,9 +7,10 @@ use raftlab_core::{Body, Durable, Input, Lease, Message, NodeId, Part, ReadMode,
 use raftlab_judge::journals::{Options, Report};
 use raftlab_node::journal::{CoreConfig, StepDigest};
 use raftlab_node::node::NodeInput;
+use raftlab_node::snapshots::SnapshotInput;
 
 use super::forge::Forged;
-use super::manual_cluster::{ManualCluster, single_server, three_servers};
+use super::manual_cluster::{ManualCluster, receive, single_server, three_servers};
 use super::world::{
     DIVERGED, REFUSED, VACUOUS, VERIFIED, VIOLATED, assert_finding, findings, grade, put, scratch, validate,
 };
@@ -206,7 +207,7 @@ fn a_forged_vote_is_found() {
     let mut cluster = ManualCluster::new(&dir, 3, None);
     cluster.election_timeout(1);
     let message = Message { term: Term(1), body: Body::VoteReply { granted: true } };
-    cluster.event(1, NodeInput::Receive { from: NodeId(3), message });
+    cluster.event(1, receive(3, message));
     assert!(cluster.is_leader(1));
     let report = cluster.end();
     assert_finding(
@@ -444,15 +445,20 @@ fn a_run_without_a_leader_is_vacuous() {
 fn a_snapshot_that_differs_from_the_state_machine_is_found() {
     let dir = scratch("snapshot");
     let mut cluster = three_servers(&dir);
-    let NodeInput::Snapshot { through, state } = cluster.snapshot(1) else { panic!("no snapshot") };
-    let mut changed = state.to_vec();
-    *changed.last_mut().unwrap() ^= 1;
-    cluster.event(1, NodeInput::Snapshot { through, state: changed.into() });
+    let mut snapshot = cluster.snapshot(1);
+    let NodeInput::Snapshot(SnapshotInput::Finished(raftlab_core::Input::Compact { reference, .. }, _)) =
+        &mut snapshot
+    else {
+        panic!("no snapshot")
+    };
+    *reference = reference.iter().map(|byte| byte ^ 1).collect();
+    cluster.event(1, snapshot);
     let report = cluster.end();
     assert_finding(&report, VIOLATED, "VIOLATED snapshots match the state machine: n1, incarnation 1");
     let dir = scratch("snapshot-true");
     let mut cluster = three_servers(&dir);
-    cluster.event(1, cluster.snapshot(1));
+    let snapshot = cluster.snapshot(1);
+    cluster.event(1, snapshot);
     cluster.request(1, put("b", 2));
     let report = cluster.end();
     assert_eq!((grade(&report), report.totals.snapshots), (VERIFIED, 1), "{}", findings(&report));

@@ -8,14 +8,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use raftlab_checker::execution::{self, Execution};
 use raftlab_checker::gallery;
 use raftlab_checker::trace::Trace;
-use raftlab_core::{Command, Durable, Input, NodeId, ReadId, Rule, Time, Timer};
+use raftlab_core::{
+    Batch, Chunk, Command, DiskIo, Durable, Input, NodeId, ReadId, Rule, Snapshot, Time, Timer,
+};
 use raftlab_judge::journals::{IncarnationId, Options, When, when};
-use raftlab_model::{Bounds, Event, Fault, Server, Tick, Weakening};
-use raftlab_node::journal::Journal;
-use raftlab_node::replica::{Batch, DiskIo, Replica};
-use raftlab_node::wal::Identity;
+use raftlab_model::{Bounds, Disk, Event, Fault, Group, Server, Tick, Weakening};
 
 use super::world::{DIVERGED, VACUOUS, VERIFIED, VIOLATED, findings, grade, scratch, validate};
+use crate::recorded_driver::RecordedDriver;
 
 /// The servers of a trace, which record journals.
 struct RecordedReplay {
@@ -24,70 +24,87 @@ struct RecordedReplay {
     rule: Rule,
     clock: Arc<AtomicU64>,
     killed: BTreeSet<IncarnationId>,
-    running: BTreeMap<NodeId, (Replica, Journal)>,
-    /// Batch that each server's disk is writing.
-    writing: BTreeMap<NodeId, Batch>,
+    running: BTreeMap<NodeId, Process>,
+}
+
+/// A recorded server, with a host like that of the model.
+struct Process {
+    server: RecordedDriver,
+    /// Batch that the disk is writing.
+    writing: Option<Batch>,
+    /// Bytes of the snapshot that is arriving, and its last chunk while that is not synced.
+    received: (Vec<u8>, Option<Chunk>),
 }
 
 impl RecordedReplay {
     fn start(&mut self, id: NodeId, disk: Durable) {
-        let clock = Arc::clone(&self.clock);
-        let true_time = move || clock.load(Ordering::Relaxed);
-        let identity = Identity { cluster: 7, server: id };
-        let (journal, recorder) = Journal::create_with_clock(&self.dir, identity, true_time).unwrap();
-        let (config, observer) = (self.bounds.config(id, Some(self.rule)), Some(Box::new(recorder) as _));
-        let (replica, _) = Replica::recover(config, disk, DiskIo::Parallel, observer);
-        self.running.insert(id, (replica, journal));
-        self.start_write(id);
-    }
-
-    fn crash(&mut self, id: NodeId, disk: Durable) {
-        let (_replica, journal) = self.running.remove(&id).unwrap();
-        self.writing.remove(&id);
-        self.killed.insert((id, journal.incarnation()));
-        drop(journal);
-        self.start(id, disk);
-    }
-
-    fn step(&mut self, id: NodeId, input: Input) {
-        let now = Time(0);
-        drop(self.running.get_mut(&id).unwrap().0.step(now, input));
-        self.start_write(id);
-    }
-
-    /// Starts the next batch as soon as the disk is free. Later writes wait for another sync, as in the model.
-    fn start_write(&mut self, id: NodeId) {
-        if let Some(batch) = self.running.get_mut(&id).unwrap().0.batch() {
-            self.writing.insert(id, batch);
-        }
-    }
-
-    fn sync(&mut self, id: NodeId) {
-        let (replica, _) = self.running.get_mut(&id).unwrap();
-        if let Some(batch) = self.writing.remove(&id) {
-            drop(replica.finish(Time(0), batch.write(|_| Ok::<(), ()>(())).unwrap()));
-        }
-        self.start_write(id);
+        let (clock, config) = (Arc::clone(&self.clock), self.bounds.config(id, Some(self.rule)));
+        let server = RecordedDriver::start(&self.dir, config, disk, DiskIo::Parallel, move || {
+            clock.load(Ordering::Relaxed)
+        });
+        let mut process = Process { server, writing: None, received: (Vec::new(), None) };
+        process.carry_out(self.bounds.disk);
+        self.running.insert(id, process);
     }
 
     /// Makes an event of the model happen to the recorded server.
     fn replay_event(&mut self, id: NodeId, event: &Event, before: &Server, after: &Server) {
         self.clock.fetch_add(1, Ordering::Relaxed);
-        match event {
-            Event::Fault(Fault::Crash { .. }) => return self.crash(id, after.disk.clone()),
-            Event::Tick(Tick::Sync) => self.sync(id),
-            event => self.step(id, input(id, event, before, after)),
+        if let Event::Fault(Fault::Crash { .. }) = event {
+            self.killed.insert((id, self.running.remove(&id).unwrap().server.journal.incarnation()));
+            return self.start(id, after.disk.clone());
         }
-        // If the model's disk is synced, this one must be synced, too.
-        while after.is_synced() && self.running[&id].0.raft() != &after.raft {
-            let previous = self.running[&id].0.raft().clone();
-            self.sync(id);
-            assert_ne!(*self.running[&id].0.raft(), previous, "{id} does not reach the state {after}");
+        let process = self.running.get_mut(&id).unwrap();
+        let inputs = match event {
+            Event::Tick(Tick::Sync) => Vec::from_iter(process.sync()),
+            Event::Tick(Tick::Store) => Vec::from_iter(process.complete()),
+            Event::Tick(Tick::FailSnapshot) => {
+                Vec::from_iter(process.received.1.take().map(|last| last.failed()))
+            }
+            Event::Tick(Tick::Group) => Vec::new(),
+            Event::Tick(Tick::Retry) => before
+                .raft()
+                .timers()
+                .filter(|timer| matches!(timer, Timer::Retry(_)))
+                .map(Input::Timeout)
+                .collect(),
+            event => vec![input(id, event, before, after)],
+        };
+        inputs.into_iter().for_each(|input| process.server.step(Time(0), input));
+        if after.group == Group::None {
+            process.carry_out(self.bounds.disk);
         }
-        if after.is_synced() {
-            self.sync(id);
+        assert_eq!(process.server.driver.raft(), after.raft(), "{event:?} at {id}");
+    }
+}
+
+impl Process {
+    fn carry_out(&mut self, disk: Disk) {
+        loop {
+            let (output, is_atomic) = (self.server.output(), disk == Disk::Atomic);
+            self.writing = output.batch.or(self.writing.take());
+            let mut inputs = Vec::from_iter(is_atomic.then(|| self.sync()).flatten());
+            for chunk in output.chunks_to_store {
+                inputs.extend(self.complete());
+                self.received.0.retain(|_| chunk.offset > 0);
+                self.received.0.extend_from_slice(&chunk.data);
+                inputs.extend((!chunk.is_last()).then(|| chunk.stored()));
+                self.received.1 = Some(chunk).filter(Chunk::is_last);
+                inputs.extend(is_atomic.then(|| self.complete()).flatten());
+            }
+            if inputs.is_empty() {
+                return;
+            }
+            inputs.into_iter().for_each(|input| self.server.step(Time(0), input));
         }
-        assert_eq!(*self.running[&id].0.raft(), after.raft, "{event:?} at {id}");
+    }
+
+    fn sync(&mut self) -> Option<Input> {
+        self.writing.take()?.write(|_| Ok::<(), ()>(())).ok()
+    }
+
+    fn complete(&mut self) -> Option<Input> {
+        self.received.1.take().map(|last| last.completed(self.received.0[..].into()))
     }
 }
 
@@ -97,7 +114,7 @@ fn input(id: NodeId, event: &Event, before: &Server, after: &Server) -> Input {
         Event::Deliver { from, message } => Input::Receive { from: *from, message: message.clone() },
         Event::Tick(Tick::Election) => Input::Timeout(Timer::Election),
         Event::Tick(Tick::Heartbeat) => Input::Timeout(Timer::Heartbeat),
-        Event::Tick(Tick::Retry) => Input::Timeout(Timer::Retry),
+        Event::Tick(Tick::Announce) => Input::Timeout(Timer::Commit),
         Event::Tick(Tick::Contact) => Input::Timeout(Timer::LeaderContact),
         Event::Tick(Tick::Quorum) => Input::Timeout(Timer::Quorum),
         Event::Tick(Tick::Abandon) => Input::Timeout(Timer::Transfer),
@@ -108,8 +125,8 @@ fn input(id: NodeId, event: &Event, before: &Server, after: &Server) -> Input {
         }
         Event::Tick(Tick::Read(known)) => Input::Read(ReadId(known.0)),
         Event::Tick(Tick::Compact) => {
-            let state = Arc::clone(&after.raft.snapshot().unwrap().state);
-            Input::Compact { through: before.applied, state }
+            let Snapshot { length, reference, .. } = Snapshot::clone(after.raft().snapshot().unwrap());
+            Input::Compact { through: before.saving.unwrap_or(before.applied), length, reference }
         }
         other => panic!("{other:?} is not an input of the core"),
     }
@@ -125,10 +142,9 @@ fn record(name: &str, execution: &Execution, bounds: &Bounds, rule: Rule) -> (Pa
         clock: Arc::default(),
         killed: BTreeSet::new(),
         running: BTreeMap::new(),
-        writing: BTreeMap::new(),
     };
     for server in execution.initial.servers() {
-        replay.start(server.raft.id(), Durable::default());
+        replay.start(server.raft().id(), Durable::default());
     }
     for (at, step) in execution.steps.iter().enumerate() {
         if let Some((id, event)) = &step.at {
@@ -137,8 +153,8 @@ fn record(name: &str, execution: &Execution, bounds: &Bounds, rule: Rule) -> (Pa
             replay.replay_event(*id, event, before, after);
         }
     }
-    for (_, (_, journal)) in replay.running {
-        journal.close().unwrap();
+    for process in replay.running.into_values() {
+        process.server.journal.close().unwrap();
     }
     (dir, Options { killed: replay.killed, ..Options::default() })
 }
@@ -153,6 +169,10 @@ fn violations_found_by_the_checker_are_found_in_journals() {
         // Skip worlds with leases, which need the model's clocks, and properties that validation does not
         // check.
         if matches!(when(property), When::Never(_)) || setup.bounds.lease().is_some() {
+            continue;
+        }
+        // The state machine of recorded servers is not durable by itself.
+        if rule == Rule::AppliedEntriesSkipped {
             continue;
         }
         let execution = trace.replay().unwrap();
@@ -171,8 +191,7 @@ fn violations_found_by_the_checker_are_found_in_journals() {
         }
         *counts.entry(property.name).or_insert(0) += 1;
     }
-    // A wrong matchIndex shows only in the leader's next message, and the trace ends before that.
-    assert_eq!(silent, ["match-never-falls"]);
+    assert_eq!(silent, [""; 0], "a journal shows that the rule was disabled");
     let names: Vec<_> = counts.keys().copied().collect();
     let count: u32 = counts.values().sum();
     assert!(count >= 30 && names.len() >= 12, "{count} traces violate {names:?}");

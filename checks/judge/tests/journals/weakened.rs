@@ -1,11 +1,10 @@
 //! Servers without a safety rule, or with a faulty disk. A replay with the rule enabled diverges; a replay with the
 //! rule disabled shows which property is violated.
 
-use raftlab_core::{Body, Message, NodeId, Rule};
+use raftlab_core::{Body, Message, Rule};
 use raftlab_judge::journals::Options;
-use raftlab_node::node::NodeInput;
 
-use super::manual_cluster::ManualCluster;
+use super::manual_cluster::{ManualCluster, receive};
 use super::world::{
     DIVERGED, VERIFIED, VIOLATED, World, assert_finding, findings, grade, put, scratch, validate,
 };
@@ -124,9 +123,11 @@ fn applying_a_replaced_entry_is_found() {
     cluster.deliver_all(3, 4);
     assert_eq!((cluster.is_leader(3), cluster.commit(3)), (true, 2));
     cluster.messages.clear();
-    cluster.fire_timers(3);
     let is_heartbeat = |message: &Message| matches!(&message.body, Body::AppendEntries { entries, .. } if entries.is_empty());
-    cluster.messages.retain(|(_, _, message)| is_heartbeat(message));
+    while cluster.messages.is_empty() {
+        cluster.fire_timers(3);
+        cluster.messages.retain(|(_, to, message)| *to == 2 && is_heartbeat(message));
+    }
     cluster.deliver(3, 2);
     assert_eq!(cluster.commit(2), 2);
     assert_eq!(grade(&cluster.end()), DIVERGED);
@@ -201,9 +202,10 @@ fn a_panic_is_a_violation_only_if_the_core_panics_too() {
     cluster.fire_timers(1);
     cluster.deliver_all(1, 2);
     assert_eq!(cluster.commit(2), 2);
-    cluster.event(2, cluster.snapshot(2));
+    let snapshot = cluster.snapshot(2);
+    cluster.event(2, snapshot);
     let (_, _, message) = late[0].clone();
-    cluster.panic_on(2, NodeInput::Receive { from: NodeId(1), message });
+    cluster.panic_on(2, receive(1, message));
     let report = cluster.end();
     assert_finding(&report, DIVERGED, "the process panicked, but the core does not");
     let report = cluster.validate(Some(rule));

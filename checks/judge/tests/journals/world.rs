@@ -5,14 +5,16 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use raftlab_core::{Change, Config, Features, Message, NodeId, Rule, Span, Time, Voters};
+use raftlab_core::{
+    Batch, Change, Compaction, Config, DiskIo, Features, Input, Limits, Message, NodeId, Rule, Span, Time,
+    Timing, Voters,
+};
 use raftlab_judge::journals::{FindingKind, IncarnationId, Journals, Options, Report, judge};
 use raftlab_node::disk::MemoryDisk;
 use raftlab_node::journal::Journal;
-use raftlab_node::kv::{Command, Operation, Store};
-use raftlab_node::node::{Node, NodeInput, Output, Reply, Request, RequestId, Settings};
-use raftlab_node::replica::{Batch, DiskIo};
-use raftlab_node::timers::Timing;
+use raftlab_node::kv::{Command, Operation};
+use raftlab_node::node::{Node, NodeInput, Reply, Request, RequestId, Settings};
+use raftlab_node::snapshots::{self, Done, Snapshots};
 use raftlab_node::wal::{Identity, Wal};
 use raftlab_viewer::Verdict;
 use rand_chacha::ChaCha8Rng;
@@ -67,6 +69,7 @@ struct Process {
     wal: Wal<MemoryDisk>,
     writing: Option<(Time, Batch)>,
     journal: Journal,
+    snapshots: Snapshots<MemoryDisk>,
 }
 
 /// Servers n1 to n3, the initial voters, and n4, which may join later.
@@ -123,24 +126,37 @@ impl World {
         let features = Features { pre_vote: true, check_quorum: true, ..Features::default() };
         let entries = if self.snapshot_entries > 1000 { 64 } else { 8 };
         let config = if id == NodeId(4) {
-            Config::joining(id, entries)
+            Config::joining(id)
         } else {
-            Config::new(id, Voters::new([1, 2, 3].map(NodeId)), entries)
+            Config::new(id, Voters::new([1, 2, 3].map(NodeId))).unwrap()
         };
-        let config = config.unwrap().with(features).with_max_chunk(300).unwrap();
+        let config = config
+            .with(features)
+            .with_limits(Limits { message_entries: entries, chunk_bytes: 300, ..Limits::default() })
+            .unwrap();
         let config = self.without.iter().fold(config, |config, rule| config.without(*rule));
         let timing = Timing::new(Span(10 * MS), Span(100 * MS)).unwrap();
-        let settings =
-            Settings { timing, seed, disk_io: self.disk_io, snapshot_entries: self.snapshot_entries };
+        let settings = Settings {
+            timing,
+            seed,
+            disk_io: self.disk_io,
+            compaction: Some(Compaction::Entries(self.snapshot_entries)),
+        };
         let clock = Arc::clone(&self.true_time);
         let true_time = move || clock.load(Ordering::Relaxed);
         let (journal, recorder) = Journal::create_with_clock(&self.dir, identity, true_time).unwrap();
         let observer = Some(Box::new(recorder) as _);
-        let (node, output) =
-            Node::recover(config, opened.durable, Store::default(), settings, self.now, observer).unwrap();
-        let process = Process { node, wal: opened.wal, writing: None, journal };
+        let store = snapshots::load(&self.disks[&id], opened.durable.snapshot.as_deref()).unwrap();
+        let node = Node::recover(config, opened.durable, store, settings, self.now, observer);
+        let process = Process {
+            node,
+            wal: opened.wal,
+            writing: None,
+            journal,
+            snapshots: Snapshots::new(self.disks[&id].clone()),
+        };
         self.processes.insert(id, process);
-        self.carry_out(id, output);
+        self.carry_out(id);
     }
 
     /// Crashes a server. Its disk loses any part of what was not synced.
@@ -149,7 +165,6 @@ impl World {
         let Some(Process { mut wal, writing, journal, .. }) = self.processes.remove(&id) else { return };
         self.killed.insert((id, journal.incarnation()));
         if let Some((_, batch)) = writing
-            && !batch.writes().is_empty()
             && bits & 1 == 0
         {
             drop(batch.write(|writes| wal.write(writes)));
@@ -168,8 +183,19 @@ impl World {
         }
     }
 
-    fn carry_out(&mut self, id: NodeId, output: Output) {
-        self.processes.get_mut(&id).unwrap().journal.flush().unwrap();
+    fn carry_out(&mut self, id: NodeId) {
+        let write_time = if self.is_healthy { MS } else { 1 + self.below(30 * MS) };
+        let Process { node, journal, snapshots, writing, .. } = self.processes.get_mut(&id).unwrap();
+        let (mut output, mut inputs) = (node.output(), Vec::new());
+        journal.flush().unwrap();
+        *writing = output.batch.map(|batch| (self.now.after(Span(write_time)), batch)).or(writing.take());
+        for job in output.jobs {
+            match snapshots.run(job).unwrap() {
+                Done::Message(to, message) => output.messages.push((to, message)),
+                Done::Input(input) => inputs.push(NodeInput::Snapshot(input)),
+                Done::Nothing => {}
+            }
+        }
         for (to, message) in output.messages {
             let (is_lost, copies) =
                 if self.is_healthy { (false, 1) } else { (self.below(10) == 0, 1 + self.below(10) / 9) };
@@ -179,24 +205,14 @@ impl World {
             }
         }
         self.replies.extend(output.replies);
-        if let Some(store) = output.snapshot {
-            let (through, state) = (store.applied().index, store.snapshot().into());
-            self.step(id, NodeInput::Snapshot { through, state });
-        }
-        let write_time = if self.is_healthy { MS } else { 1 + self.below(30 * MS) };
-        let done = self.now.after(Span(write_time));
-        let process = self.processes.get_mut(&id).unwrap();
-        if let Some(batch) = process.node.batch() {
-            process.journal.flush().unwrap();
-            process.writing = Some((done, batch));
-        }
+        inputs.into_iter().for_each(|input| self.step(id, input));
     }
 
     fn step(&mut self, id: NodeId, event: NodeInput) {
         let now = self.now;
         let Some(process) = self.processes.get_mut(&id) else { return };
-        let output = process.node.step(now, event).unwrap();
-        self.carry_out(id, output);
+        process.node.step(now, event);
+        self.carry_out(id);
     }
 
     /// Advances to the next event before `until`: a message arrives, a disk finishes, or a timer fires.
@@ -204,9 +220,9 @@ impl World {
         let message = (0..self.network.len()).min_by_key(|at| self.network[*at].0);
         let message_at = message.map(|at| self.network[at].0);
         let disk = self.processes.iter().filter_map(|(id, p)| Some((p.writing.as_ref()?.0, *id))).min();
-        let is_free = |process: &Process| process.node.replica().accepts_input();
+        let is_free = |process: &Process| process.node.driver().accepts_input();
         let free = self.processes.iter().filter(|(_, process)| is_free(process));
-        let timer = free.filter_map(|(id, process)| Some((process.node.next_wake()?, *id))).min();
+        let timer = free.filter_map(|(id, process)| Some((process.node.driver().next_due()?, *id))).min();
         let due = [message_at, disk.map(|disk| disk.0), timer.map(|timer| timer.0)];
         let at = due.into_iter().flatten().min().filter(|at| *at <= until);
         self.now = at.unwrap_or(until).max(self.now);
@@ -216,20 +232,20 @@ impl World {
             (_, Some((done, id)), _) if done == at => {
                 let Process { node, wal, writing, .. } = self.processes.get_mut(&id).unwrap();
                 let written = writing.take().unwrap().1.write(|writes| wal.write(writes)).unwrap();
-                let output = node.finish(self.now, written).unwrap();
-                self.carry_out(id, output);
+                node.step(self.now, NodeInput::Core(written));
+                self.carry_out(id);
             }
             (Some(next), ..) if message_at == Some(at) => {
                 let (_, from, to, message) = self.network.swap_remove(next);
                 if self.processes.get(&to).is_some_and(|process| !is_free(process)) {
                     self.network.push((self.now.after(Span(MS)), from, to, message));
                 } else {
-                    self.step(to, NodeInput::Receive { from, message });
+                    self.step(to, NodeInput::Core(Input::Receive { from, message }));
                 }
             }
             (_, _, Some((_, id))) => {
-                let output = self.processes.get_mut(&id).unwrap().node.wake(self.now).unwrap();
-                self.carry_out(id, output);
+                self.processes.get_mut(&id).unwrap().node.wake(self.now);
+                self.carry_out(id);
             }
             _ => {}
         }
@@ -243,7 +259,7 @@ impl World {
 
     pub fn leader(&self) -> Option<NodeId> {
         let leaders = self.processes.iter().filter_map(|(id, process)| {
-            let raft = process.node.replica().raft();
+            let raft = process.node.raft();
             raft.is_leader().then(|| (raft.term(), *id))
         });
         leaders.max().map(|(_, id)| id)
@@ -254,7 +270,7 @@ impl World {
         self.request_id += 1;
         let request_id = RequestId(self.request_id);
         let leader = self.leader()?;
-        if !self.processes[&leader].node.replica().accepts_input() {
+        if !self.processes[&leader].node.driver().accepts_input() {
             return None;
         }
         self.step(leader, NodeInput::Request(request_id, request));

@@ -288,6 +288,7 @@ impl System for Etcd {
             base: 0,
             members,
             waiting: 0,
+            sent: 0,
             keys: 0,
             read_mode: "index".into(),
             fsync_p50_us,

@@ -1,6 +1,6 @@
 //! Waits for expectations. If one fails, describes the state of the cluster instead.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use raftlab_core::NodeId;
@@ -27,6 +27,10 @@ struct Before {
     commit: u64,
     /// Number of successful operations.
     done: u64,
+    /// Number of successful operations at the last look, and the time of the look at which it last grew.
+    progress: (u64, u64),
+    /// Number of messages that each server had sent.
+    sent: BTreeMap<String, u64>,
     /// Leader and its term.
     leads: Option<(String, u64)>,
     /// Name and term of the latest leader that was seen.
@@ -78,6 +82,8 @@ pub async fn check(cluster: &Cluster, expect: &Expect) -> Checked {
         looked: began,
         commit,
         done: cluster.run.done(),
+        progress: (cluster.run.done(), began),
+        sent: view.statuses().map(|status| (status.server.clone(), status.sent)).collect(),
         leads,
         latest: None,
         changes: 0,
@@ -85,9 +91,13 @@ pub async fn check(cluster: &Cluster, expect: &Expect) -> Checked {
         rivals_since: None,
     };
     // A change of leader leaves a higher term behind, so `same leader` can poll less often.
-    let interval = if expect.what.is_lasting() { 10 * LOOKS_EVERY } else { LOOKS_EVERY };
+    let leaves_trace = expect.what.is_lasting() && !matches!(expect.what, Expected::RequestsSucceedEvery(_));
+    let interval = if leaves_trace { 10 * LOOKS_EVERY } else { LOOKS_EVERY };
     loop {
         before.see(&view, cluster.run.now());
+        if cluster.run.done() > before.progress.0 {
+            before.progress = (cluster.run.done(), cluster.run.now());
+        }
         let holds = is_true(cluster, &view, &expect.what, &before).await;
         let waited = cluster.run.since(began);
         let is_over = waited >= expect.within;
@@ -135,6 +145,7 @@ async fn explain(cluster: &Cluster, expect: &Expect, before: &mut Before) -> Opt
 async fn is_true(cluster: &Cluster, view: &View, what: &Expected, before: &Before) -> bool {
     // A leader that was cut off does not count: it must have heard its voters since the waiting began.
     let leader = view.leader_heard_within(before.until_looked(before.began));
+    let status_of = |server| view.0.get(server).and_then(Option::as_ref);
     match what {
         Expected::Leader(None) => leader.is_some(),
         Expected::Leader(Some(server)) => leader.is_some_and(|leader| leader.server == server.to_string()),
@@ -155,6 +166,14 @@ async fn is_true(cluster: &Cluster, view: &View, what: &Expected, before: &Befor
             // A response that was already on its way says nothing about the cluster after the fault.
             cluster.run.done() > before.done
                 && Some(cluster.run.last_done_start_us()) >= cluster.run.last_change_us()
+        }
+        Expected::RequestsSucceedEvery(pause) => cluster.run.since(before.progress.1) <= *pause,
+        Expected::KeepsUp(server, entries) => {
+            let commit = view.statuses().map(|status| status.commit).max().unwrap_or(0);
+            status_of(server).is_some_and(|status| status.applied + entries >= commit)
+        }
+        Expected::Silent(server) => {
+            status_of(server).is_some_and(|status| before.sent.get(&status.server) == Some(&status.sent))
         }
         Expected::Down(server) => {
             cluster.backend.incarnation(*server) > Some(0) && !cluster.backend.is_up(*server)

@@ -3,19 +3,17 @@
 use std::num::NonZero;
 
 use raftlab_checker::gallery;
-use raftlab_core::{Features, Rule, Span};
+use raftlab_core::{Features, Limits, Rule, Span};
 use raftlab_model::Weakening;
-use raftlab_node::protocol::{FLAGS, MAX_ENTRIES, Protocol, parse};
-use raftlab_sim::{Durations, Latency, Spec};
-use raftlab_units::{Failure, duration, micros};
+use raftlab_node::protocol::{FLAGS, Protocol, parse};
+use raftlab_node::wire::{self, ETHERNET_MTU};
+use raftlab_sim::{Bandwidth, Durations, Latency, Spec};
+use raftlab_units::{Failure, duration, micros, size};
 
 use crate::simulated::host_bugs::simulated;
 
 /// Length of a log segment in bytes: short, so that logs have many.
 const SEGMENT_BYTES: u64 = 64 << 10;
-
-/// Maximum length of a snapshot chunk in bytes: short, so that a snapshot has several.
-const CHUNK_BYTES: usize = 16 << 10;
 
 /// Default of `--election-timeout`, in microseconds.
 const ELECTION_TIMEOUT_US: u64 = 1_000_000;
@@ -53,7 +51,8 @@ pub fn election_timeout_us(flags: &[String]) -> u64 {
 pub struct Settings {
     /// Settings of the servers.
     pub spec: Spec,
-    /// Latencies of links and disks: `--link-latency 100us..400us`, `--sync-latency 200us..700us`.
+    /// Links and disks: `--link-latency 100us..400us`, `--sync-latency 200us..700us`, `--link-bandwidth 125MB` and
+    /// `--disk-bandwidth 250MB` (per second), and `--reorder true` if datagrams overtake each other.
     pub durations: Durations,
     /// True if the clients of a load are pinned, so that every server receives requests all the time: `--pin-clients true`.
     /// A pinned client only writes or only reads, at one server and without retries. The last client is never pinned.
@@ -63,7 +62,8 @@ pub struct Settings {
 }
 
 /// Returns the settings of a simulation. Its servers have the flags of the protocol, and some that real servers lack:
-/// `--disregard-votes BOOL` (dissertation 4.2.3), `--message-entries N`, `--chunk-bytes N` and `--segment-bytes N`.
+/// `--disregard-votes BOOL` (dissertation 4.2.3), `--message-entries N`, `--chunk-bytes N`,
+/// `--window-bytes N` (a fixed window), `--kept-bytes N` (entries behind a snapshot) and `--segment-bytes N`.
 ///
 /// # Errors
 ///
@@ -72,18 +72,27 @@ pub fn settings(flags: &[String]) -> Result<Settings, Failure> {
     const NUMBER: &str = "a whole number above 0";
     const BOOL: &str = "true or false";
     let (mut protocol, mut durations) = (Protocol::default(), Durations::default());
-    let (mut max_entries, mut max_chunk, mut segment_bytes) = (MAX_ENTRIES, CHUNK_BYTES, SEGMENT_BYTES);
+    let (mut limits, mut chunk_bytes, mut segment_bytes) = (Limits::default(), None, SEGMENT_BYTES);
     let (mut disregard_votes, mut pins_clients, mut inputs_max) = (false, false, u64::MAX);
     let mut words = flags.iter().map(String::as_str);
     while let Some(word) = words.next() {
         let (flag, value) = word.split_once('=').unwrap_or_else(|| (word, words.next().unwrap_or_default()));
         let set = match flag.strip_prefix("--").unwrap_or_default() {
             "disregard-votes" => parse(value, BOOL).map(|value| disregard_votes = value),
-            "message-entries" => parse(value, NUMBER).map(|value| max_entries = NonZero::get(value)),
-            "chunk-bytes" => parse(value, NUMBER).map(|value| max_chunk = NonZero::get(value)),
+            "message-entries" => {
+                parse(value, NUMBER).map(|value| limits.message_entries = NonZero::get(value))
+            }
+            "chunk-bytes" => parse(value, NUMBER).map(|value| chunk_bytes = Some(NonZero::get(value))),
+            "window-bytes" => {
+                size(value).map(|bytes| (limits.window_bytes_min, limits.window_bytes_max) = (bytes, bytes))
+            }
+            "kept-bytes" => size(value).map(|bytes| limits.kept_bytes = bytes),
             "segment-bytes" => parse(value, NUMBER).map(|value| segment_bytes = NonZero::get(value)),
             "link-latency" => latency(value, durations.link).map(|value| durations.link = value),
             "sync-latency" => latency(value, durations.sync).map(|value| durations.sync = value),
+            "link-bandwidth" => bandwidth(value).map(|value| durations.link_bandwidth = value),
+            "disk-bandwidth" => bandwidth(value).map(|value| durations.disk_bandwidth = value),
+            "reorder" => parse(value, BOOL).map(|value| durations.reorders = value),
             "pin-clients" => parse(value, BOOL).map(|value| pins_clients = value),
             "max-inputs" => parse(value, NUMBER).map(|value| inputs_max = NonZero::get(value)),
             name if FLAGS.iter().any(|(known, ..)| *known == name) => protocol.set(name, value),
@@ -97,10 +106,19 @@ pub fn settings(flags: &[String]) -> Result<Settings, Failure> {
         set.map_err(|error| Failure::usage(format!("invalid value '{value}' for '{flag}': {error}")))?;
     }
     let node = protocol.settings(0).map_err(|error| Failure::usage(error.to_string()))?;
-    let (timing, disk_io, snapshot_entries) = (node.timing, node.disk_io, node.snapshot_entries);
+    let (timing, disk_io, compaction) = (node.timing, node.disk_io, node.compaction);
+    let usual = wire::limits(protocol.mtu.unwrap_or(ETHERNET_MTU));
+    (limits.message_bytes, limits.chunk_bytes) =
+        (usual.message_bytes, chunk_bytes.unwrap_or(usual.chunk_bytes));
     let features = Features { disregard_votes, ..protocol.features() };
-    let spec = Spec { features, timing, disk_io, snapshot_entries, max_entries, max_chunk, segment_bytes };
+    let spec = Spec { features, timing, disk_io, compaction, limits, segment_bytes };
     Ok(Settings { spec, durations, pins_clients, inputs_max })
+}
+
+/// Parses a size per second.
+fn bandwidth(text: &str) -> Result<Bandwidth, String> {
+    let bytes = size(text)?;
+    (bytes >= 1000).then_some(Bandwidth(bytes)).ok_or("it must be at least 1KB, per second".into())
 }
 
 /// Parses the range of a latency. Outliers remain as rare as they `were`.

@@ -12,8 +12,15 @@ use crate::{DataFault, Fault, Proposal, Target, Time};
 /// Name of the property that a repaired cluster works again.
 pub const LIVENESS: &str = "liveness";
 
-/// A liveness check after the recovery: one fault that must not disturb the leader, or after which another server must
-/// become leader. The model checks the same properties.
+/// Flags for the [checks under load](Check::LARGE). A store of 2 MB takes as long on these links and disks as one of 100 MB
+/// in a data centre.
+pub const LARGE_FLAGS: &str = "--link-bandwidth 2500KB --disk-bandwidth 2500KB --snapshot-bytes 100KB";
+
+/// Load that fills a store of 2 MB, and writes 1.2 MB per second.
+const LARGE_LOAD: &str = "stop-load\nload 64 clients reads 0:1 keys 500 rate 300 values 4KB\nwait 3s\n";
+
+/// A liveness check after the recovery. Most are one fault that must not disturb the leader, or after which another server
+/// must become leader; the model checks the same properties. The others need time and sizes, which only the simulator has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Check {
     /// A follower is cut off and rejoins. The leader must stay leader (dissertation 9.6).
@@ -26,9 +33,27 @@ pub enum Check {
     StalledDisk,
     /// One of five servers fails, and the leader reaches one other. Another server must become leader (D 6.2, 9.6).
     OneLink,
+    /// The leader's `TimeoutNow` is lost. The transfer must succeed all the same (D 3.10).
+    LostTimeoutNow,
+    /// A transfer to a server that is cut off is replaced by another one.
+    SecondTransfer,
+    /// A server is removed, and goes on running. It must fall silent.
+    RemovedServer,
+    /// A follower is 25 ms away. It must keep up, and carry the load at once when the near ones fail (D 10.2.2).
+    DistantFollower,
+    /// Servers take snapshots of a large store. Writes must not pause (D 5.1).
+    LargeStore,
+    /// An empty server joins from a distance. It must catch up while clients write.
+    JoiningServer,
+    /// A link loses packets. The follower behind it must keep up.
+    LossyLink,
 }
 
 impl Check {
+    /// Checks under a load of large values.
+    pub(super) const LARGE: [Check; 4] =
+        [Check::DistantFollower, Check::LargeStore, Check::JoiningServer, Check::LossyLink];
+
     /// Returns the checks that servers with these settings are guaranteed to pass.
     pub(super) fn guaranteed(
         servers: u32,
@@ -42,6 +67,9 @@ impl Check {
             (Check::DeafFollower, pre_vote || disregards),
             (Check::StalledDisk, check_quorum),
             (Check::OneLink, check_quorum && pre_vote && servers == 5),
+            (Check::LostTimeoutNow, true),
+            (Check::SecondTransfer, true),
+            (Check::RemovedServer, true),
         ];
         all.into_iter().filter_map(|(check, is_guaranteed)| is_guaranteed.then_some(check)).collect()
     }
@@ -66,16 +94,18 @@ impl Plan {
         let mut parts = vec![(LIVENESS, repair + &settle)];
         if members.len() >= 3 {
             parts.push((LIVENESS, each("remove", &joined)));
-            parts.extend(self.check.into_iter().flat_map(|check| self.withstand(check, &members)));
-            let unused = NodeId(known.iter().map(|server| server.0).max().unwrap_or(0) + 1);
-            parts.extend(self.loss.into_iter().flat_map(|loss| self.lose_data(loss, &members, unused)));
+            let unused = |place| NodeId(known.iter().map(|server| server.0).max().unwrap_or(0) + place);
+            parts.extend(self.check.into_iter().flat_map(|check| self.withstand(check, &members, unused(1))));
+            parts.extend(self.loss.into_iter().flat_map(|loss| self.lose_data(loss, &members, unused(2))));
         }
         parts
     }
 
-    /// Returns the lines of a check, for at least three `members`.
-    fn withstand(&self, check: Check, members: &[NodeId]) -> Vec<Part> {
-        let (leader, follower) = (members[0], members[1]);
+    /// Returns the lines of a check, for at least three `members`. No server has the name `unused` yet.
+    fn withstand(&self, check: Check, members: &[NodeId], unused: NodeId) -> Vec<Part> {
+        let (leader, follower, other) = (members[0], members[1], members[2]);
+        let quiet = "stop-load\nwait 1s\nexpect all caught up within 20s\n";
+        let keeps_up = |server| format!("expect {server} lags at most 100 entries for 3s\n");
         let stays = |timeouts| format!("expect {leader} stays leader for {}\n", self.timeouts(timeouts));
         let is_replaced = "expect 1 leader change within 20s\nexpect a request succeeds within 20s\n\
                            put next yes to leader\nexpect next done within 20s\n";
@@ -102,6 +132,51 @@ impl Plan {
             Check::OneLink => (
                 "a leader with one working link is replaced",
                 format!("kill {follower}\npartition {leader} | {}\n{is_replaced}", list(&members[3..])),
+            ),
+            Check::LostTimeoutNow => (
+                "a transfer survives a lost message",
+                format!(
+                    "{quiet}partition {leader} | {follower} one-way\npropose move-leader {follower}\nwait 30ms\nheal\n\
+                     expect leader {follower} within {}\n",
+                    self.timeouts(4)
+                ),
+            ),
+            Check::SecondTransfer => (
+                "a second transfer replaces the first",
+                format!(
+                    "{quiet}kill {follower}\npropose move-leader {follower}\nwait 30ms\npropose move-leader {other}\n\
+                     expect leader {other} within 250ms\n"
+                ),
+            ),
+            Check::RemovedServer => (
+                "a removed server falls silent",
+                format!(
+                    "add {unused}\nexpect all caught up within 20s\npropose remove {unused}\nwait {0}\nexpect {unused} silent for {0}\nremove {unused}\n",
+                    self.timeouts(5)
+                ),
+            ),
+            Check::DistantFollower => (
+                "a distant follower keeps up",
+                format!(
+                    "link {leader} {follower} delay 25ms\n{LARGE_LOAD}{}{}expect a request succeeds every 300ms for 2s\n",
+                    keeps_up(follower),
+                    each("kill", &members[members.len() / 2 + 1..]),
+                ),
+            ),
+            Check::LargeStore => (
+                "snapshots do not pause writes",
+                format!("{LARGE_LOAD}expect a request succeeds every 200ms for 4s\n"),
+            ),
+            Check::JoiningServer => (
+                "an empty server catches up under load",
+                format!(
+                    "{LARGE_LOAD}propose add {unused}\nlink {leader} {unused} delay 25ms\nwait 8s\n{}",
+                    keeps_up(unused)
+                ),
+            ),
+            Check::LossyLink => (
+                "a follower keeps up although packets are lost",
+                format!("link {leader} {follower} drop 2%\n{LARGE_LOAD}{}", keeps_up(follower)),
             ),
         };
         let lines = format!("\n# Check: {property}.\n{lines}heal\ntry start all\n");

@@ -289,8 +289,8 @@ impl Faults {
         let server = self.server();
         match self.random.below(4) {
             1 if self.give_up(server, false) => self.add(Fault::Propose(Proposal::Remove(server))),
-            // The ending needs one more name.
-            2 | 3 if self.joined + 1 < NAME_MAX => {
+            // The ending needs two more names.
+            2 | 3 if self.joined + 2 < NAME_MAX => {
                 self.joined += 1;
                 let server = NodeId(self.joined);
                 self.add(Fault::Propose(Proposal::Add(server)));

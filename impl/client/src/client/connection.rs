@@ -24,7 +24,7 @@ use tokio::time::{Instant, timeout_at};
 use super::outcome::Reason;
 
 /// Maximum size of a response body that is not a snapshot, in bytes.
-pub const BODY_BYTES_MAX: usize = 64 << 20;
+const BODY_BYTES_MAX: usize = 64 << 20;
 
 /// HTTP request to a server, without its address.
 #[derive(Clone, Debug)]
@@ -113,13 +113,8 @@ impl Connection {
     /// # Errors
     ///
     /// Returns an error if there is no response, or its status is not 200.
-    pub async fn send_ok(
-        &mut self,
-        request: &HttpRequest,
-        body_bytes_max: usize,
-        deadline: Instant,
-    ) -> Result<Bytes, Reason> {
-        let (status, body) = self.send(request, body_bytes_max, deadline).await?;
+    pub async fn send_ok(&mut self, request: &HttpRequest, deadline: Instant) -> Result<Bytes, Reason> {
+        let (status, body) = self.send(request, deadline).await?;
         if status == 200 { Ok(body) } else { Err(self.error_reason(status, &body)) }
     }
 
@@ -128,22 +123,17 @@ impl Connection {
     /// # Errors
     ///
     /// Returns an error if there is no response.
-    pub async fn send(
-        &mut self,
-        request: &HttpRequest,
-        body_bytes_max: usize,
-        deadline: Instant,
-    ) -> Result<(u16, Bytes), Reason> {
+    pub async fn send(&mut self, request: &HttpRequest, deadline: Instant) -> Result<(u16, Bytes), Reason> {
         let began = Instant::now();
         let (status, stream) = self.start(request, deadline).await?;
-        let read = timeout_at(deadline, stream.read_to_end(body_bytes_max)).await;
+        let read = timeout_at(deadline, stream.read_to_end()).await;
         let (body, open) = read.map_err(|_| self.no_response(began))??;
         // The connection is kept only after a complete response. If this future is dropped earlier, it closes.
         self.open = Some(open);
         Ok((status, body))
     }
 
-    /// Sends a request whose response body has no end. The deadline applies to the headers of the response only.
+    /// Sends a request whose response body is long, or has no end. The deadline applies to its headers only.
     ///
     /// # Errors
     ///
@@ -153,7 +143,7 @@ impl Connection {
         if status == 200 {
             return Ok(stream);
         }
-        let body = timeout_at(deadline, stream.read_to_end(BODY_BYTES_MAX)).await.ok().and_then(Result::ok);
+        let body = timeout_at(deadline, stream.read_to_end()).await.ok().and_then(Result::ok);
         Err(self.error_reason(status, &body.map(|(body, _)| body).unwrap_or_default()))
     }
 
@@ -243,9 +233,9 @@ impl Stream {
     }
 
     /// Reads the whole body, and returns it with the connection.
-    async fn read_to_end(self, bytes_max: usize) -> Result<(Bytes, Box<OpenConnection>), Reason> {
+    async fn read_to_end(self) -> Result<(Bytes, Box<OpenConnection>), Reason> {
         let Stream { mut open, body } = self;
-        let body = drive(&mut open.driver, Limited::new(body, bytes_max).collect()).await;
+        let body = drive(&mut open.driver, Limited::new(body, BODY_BYTES_MAX).collect()).await;
         Ok((body.map_err(|error| open.lost(&error))?.to_bytes(), open))
     }
 }

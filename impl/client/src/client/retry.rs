@@ -10,7 +10,7 @@ use raftlab_node::retry::{FailedAttempt, NextServer, Step};
 use raftlab_units::micros;
 use tokio::time::{Instant, sleep_until};
 
-use super::connection::{BODY_BYTES_MAX, Connection, HttpRequest};
+use super::connection::{Connection, HttpRequest};
 use super::outcome::{Reason, RequestError};
 use super::{Client, SERVERS_MAX, resolve};
 
@@ -21,8 +21,6 @@ const GRACE: Duration = Duration::from_millis(100);
 pub struct Request {
     /// HTTP request to send.
     pub http: HttpRequest,
-    /// Maximum size of the response body, in bytes.
-    pub body_bytes_max: usize,
     /// Time for one server to respond. If `None`, the client's `attempt_timeout` applies.
     pub attempt: Option<Duration>,
     /// Tells whether the request can change anything.
@@ -46,7 +44,7 @@ impl Client {
             let attempt = request.attempt.unwrap_or(self.options.attempt_timeout);
             let until = deadline.min(Instant::now() + attempt + GRACE);
             let server = &mut self.servers[self.retry.server()];
-            let reason = match server.send_ok(&request.http, request.body_bytes_max, until).await {
+            let reason = match server.send_ok(&request.http, until).await {
                 Ok(answer) => return Ok(answer),
                 Err(reason) => reason,
             };
@@ -105,8 +103,7 @@ impl Client {
 impl Request {
     /// Returns a request that changes nothing.
     pub fn read(http: HttpRequest) -> Request {
-        let (body_bytes_max, attempt) = (BODY_BYTES_MAX, None);
-        Request { http, body_bytes_max, attempt, is_change: false, can_retry: true }
+        Request { http, attempt: None, is_change: false, can_retry: true }
     }
 
     /// Returns a request that changes something.

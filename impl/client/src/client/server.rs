@@ -9,7 +9,7 @@ use raftlab_node::chaos::ChaosRequest;
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 
-use super::connection::{BODY_BYTES_MAX, Connection, HttpRequest, read_error};
+use super::connection::{Connection, HttpRequest, read_error};
 use super::events::Events;
 use super::outcome::Reason;
 
@@ -78,8 +78,7 @@ impl Server {
     /// Returns an error if there is no response.
     pub async fn ready(&mut self) -> Result<Result<(), String>, Reason> {
         let deadline = Instant::now() + self.timeout;
-        let (status, body) =
-            self.connection.send(&HttpRequest::get("/readyz"), BODY_BYTES_MAX, deadline).await?;
+        let (status, body) = self.connection.send(&HttpRequest::get("/readyz"), deadline).await?;
         let message = || String::from_utf8_lossy(&body).trim().to_string();
         Ok(if status == 200 { Ok(()) } else { Err(message()) })
     }
@@ -125,6 +124,6 @@ impl Server {
     ///
     /// Returns an error if there is no response, or its status is not 200.
     pub async fn request(&mut self, request: &HttpRequest) -> Result<hyper::body::Bytes, Reason> {
-        self.connection.send_ok(request, BODY_BYTES_MAX, Instant::now() + self.timeout).await
+        self.connection.send_ok(request, Instant::now() + self.timeout).await
     }
 }

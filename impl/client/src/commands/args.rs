@@ -4,8 +4,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{ArgGroup, Args, Parser, Subcommand, ValueEnum};
+use raftlab_core::NodeId;
 use raftlab_node::api::Consistency;
-use raftlab_node::peers::{HostPort, PeersError, server_name};
+use raftlab_node::peers::{HostPort, Peers, PeersError, server_name};
 use raftlab_units::duration;
 
 /// Read, write and administer a raftlab cluster
@@ -108,13 +109,13 @@ pub enum Command {
     /// List or change the members of the cluster
     #[command(subcommand)]
     Member(MemberCommand),
-    /// Transfer leadership to another server
+    /// Transfer leadership to another server, in place of any transfer in progress
     MoveLeader {
-        /// Name of the new leader, such as n2
+        /// Name of the new leader, such as n2; the name of the current leader cancels a transfer
         #[arg(value_parser = name)]
         to: String,
     },
-    /// Save a snapshot of the store
+    /// Save a snapshot of the store, or start a new cluster from one
     #[command(subcommand)]
     Snapshot(SnapshotCommand),
     /// Inspect the write-ahead log of a stopped server, without changing it
@@ -192,6 +193,28 @@ pub enum SnapshotCommand {
         /// File to write; an existing file is replaced once the snapshot is complete
         file: PathBuf,
     },
+    /// Create the data directory of one server of a new cluster from a snapshot, and print the command that starts it
+    Restore(RestoreArgs),
+}
+
+/// Arguments of `snapshot restore`.
+#[derive(Debug, Args)]
+pub struct RestoreArgs {
+    /// File that `snapshot save` wrote; the same for all servers
+    pub file: PathBuf,
+    /// Name of this server in the new cluster, such as n1
+    #[arg(long, value_name = "NAME", value_parser = server_name)]
+    pub name: NodeId,
+    /// Data directory to create; it must be empty if it exists
+    #[arg(long, value_name = "DIR")]
+    pub data_dir: PathBuf,
+    /// Members of the new cluster with their peer addresses; the same for all servers
+    #[arg(long, value_name = "n1=ADDRESS,…")]
+    pub initial_cluster: Peers,
+    /// Beginning of the new cluster's token. A hash of the snapshot and the members is added, so that it never is the
+    /// old cluster's. Choose another one each time that you restore the same snapshot
+    #[arg(long, default_value = "restored", value_name = "TEXT")]
+    pub initial_cluster_token: String,
 }
 
 /// Command of `wal`.

@@ -1,13 +1,8 @@
-//! `put`, `get`, `cas`, `del` and `snapshot`: the contents of the store.
-
-use std::path::Path;
+//! `put`, `get`, `cas` and `del`: the contents of the store.
 
 use raftlab_node::api::Consistency;
-use raftlab_node::disk::replace_file;
-use raftlab_node::kv::Store;
 use raftlab_units::Failure;
 use raftlab_units::untrusted::printable;
-use serde_json::json;
 
 use super::Context;
 
@@ -53,17 +48,5 @@ impl Context<'_> {
     pub async fn delete(&mut self, key: &str) -> Result<(), Failure> {
         let written = self.client()?.delete(key).await?;
         self.print(&written, &u8::from(written.existed).to_string())
-    }
-
-    /// Saves a snapshot. The file gets its name only when it is complete.
-    pub async fn save_snapshot(&mut self, file: &Path) -> Result<(), Failure> {
-        let snapshot = self.client()?.snapshot().await?;
-        let store = Store::restore(&snapshot).map_err(|error| {
-            Failure::data(format!("the server sent an invalid snapshot, which was not saved: {error}"))
-        })?;
-        replace_file(file, &snapshot).map_err(|error| Failure::at(file, &error))?;
-        let (keys, index, bytes) = (store.len(), store.applied().index.0, snapshot.len());
-        let text = format!("saved {keys} keys up to index {index} ({bytes} bytes) to {}", file.display());
-        self.print(json!({ "keys": keys, "index": index, "bytes": bytes }), &text)
     }
 }

@@ -87,10 +87,17 @@ impl Context<'_> {
         Err(try_again(format!("{server} {problem}. Try again with `raftlab client member promote {server}`")))
     }
 
-    /// Transfers leadership, and waits until it has moved.
+    /// Transfers leadership, and waits until it has moved. This replaces a transfer in progress, or cancels it if `to`
+    /// is the leader.
     pub async fn move_leader(&mut self, to: String) -> Result<(), Failure> {
         let (mut client, timeout) = (self.client()?, self.flags.timeout);
         let members = client.change(&MemberRequest::MoveLeader { to: to.clone() }).await?.members;
+        let asked = self.server(client.server()).status().await;
+        if asked.is_ok_and(|status| status.server == to) {
+            self.note(&format!(
+                "{to} is the leader already; if it was transferring leadership, that is cancelled"
+            ));
+        }
         // The new leader is the first to know that it leads.
         let new_leader = match members.iter().find(|member| member.server == to) {
             Some(member) => self.client_address(member).await,
@@ -111,6 +118,9 @@ impl Context<'_> {
             }
         }
         let problem = format!("leadership did not move to {to} within {} s", timeout.as_secs_f64());
-        Err(try_again(format!("{problem}: check that {to} is healthy, then try again")))
+        Err(try_again(format!(
+            "{problem}: check that {to} is healthy, and that no other `move-leader` has replaced or cancelled this one, \
+             then try again"
+        )))
     }
 }

@@ -1,7 +1,8 @@
 //! A directory of the real file system.
 
 use std::fs::{self, OpenOptions};
-use std::io::{self, ErrorKind, Read};
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -15,15 +16,15 @@ pub const LOCK: &str = "lock";
 /// belong to the log.
 pub const PROFILE: &str = "disk-profile.json";
 
-/// Directory that is locked by this process as long as the value exists.
-#[derive(Debug)]
+/// Directory that is locked by this process as long as the value or a clone exists.
+#[derive(Clone, Debug)]
 pub struct Directory {
     path: PathBuf,
     /// Handle of the directory itself. Syncing it makes file creations, renames and removals durable.
-    handle: fs::File,
+    handle: Arc<fs::File>,
     /// Lock file; `None` if no server has ever used the directory. The operating system releases the lock when the
     /// process ends, even after a crash.
-    _lock: Option<fs::File>,
+    _lock: Option<Arc<fs::File>>,
     profile: Arc<SharedDiskFault>,
 }
 
@@ -34,13 +35,21 @@ impl Directory {
         Directory { profile, ..self }
     }
 
+    /// Returns the same directory without its injected faults, which stand for the disk under the log.
+    #[must_use]
+    pub fn without_faults(&self) -> Directory {
+        let healthy = SharedDiskFault::default();
+        let profile = if self.profile.skips_syncs { healthy.without_syncs() } else { healthy };
+        self.clone().with_faults(profile.into())
+    }
+
     /// Returns whether a sync can take time. It cannot if the directory is in memory (`tmpfs` or `ramfs`), and fault
     /// injection is disabled.
     pub fn sync_takes_time(&self) -> bool {
         /// File system types of `tmpfs` and `ramfs` on Linux (statfs(2)).
         const MAGICS: [u64; 2] = [0x0102_1994, 0x8584_58f6];
         // The width of this field depends on the operating system.
-        let kind = rustix::fs::fstatfs(&self.handle).map(|fs| u64::try_from(fs.f_type));
+        let kind = rustix::fs::fstatfs(&*self.handle).map(|fs| u64::try_from(fs.f_type));
         self.profile.path.is_some() || !matches!(kind, Ok(Ok(kind)) if MAGICS.contains(&kind))
     }
 
@@ -55,8 +64,8 @@ impl Directory {
         let lock =
             OpenOptions::new().create(true).truncate(false).read(true).write(true).open(path.join(LOCK))?;
         lock_file(&lock, &path)?;
-        let handle = fs::File::open(&path)?;
-        Ok(Directory { path, handle, _lock: Some(lock), profile: Arc::default() })
+        let handle = fs::File::open(&path)?.into();
+        Ok(Directory { path, handle, _lock: Some(lock.into()), profile: Arc::default() })
     }
 
     /// Locks an existing directory for reading. Creates and changes nothing.
@@ -66,7 +75,7 @@ impl Directory {
     /// Returns the operating system's error; [`ErrorKind::WouldBlock`] if another process uses the directory.
     pub fn open_to_read(path: impl Into<PathBuf>) -> io::Result<Directory> {
         let path = path.into();
-        let handle = fs::File::open(&path)?;
+        let handle = fs::File::open(&path)?.into();
         let lock = match fs::File::open(path.join(LOCK)) {
             Ok(lock) => Some(lock),
             // No server has ever used this directory.
@@ -74,7 +83,7 @@ impl Directory {
             Err(error) => return Err(error),
         };
         lock.as_ref().map_or(Ok(()), |lock| lock_file(lock, &path))?;
-        Ok(Directory { path, handle, _lock: lock, profile: Arc::default() })
+        Ok(Directory { path, handle, _lock: lock.map(Arc::new), profile: Arc::default() })
     }
 
     fn open_file(&self, name: &str, is_new: bool) -> io::Result<ProfiledFile> {
@@ -125,7 +134,12 @@ pub fn replace_file(path: &Path, contents: impl AsRef<[u8]>) -> io::Result<()> {
     sync_parent(path)
 }
 
-fn sync_parent(path: &Path) -> io::Result<()> {
+/// Makes the name of a file or directory durable.
+///
+/// # Errors
+///
+/// Returns the operating system's error.
+pub fn sync_parent(path: &Path) -> io::Result<()> {
     let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
     fs::File::open(parent.unwrap_or(Path::new(".")))?.sync_all()
 }
@@ -141,12 +155,16 @@ impl Disk for Directory {
         Ok(names)
     }
 
-    fn read(&self, name: &str, len_max: u64) -> io::Result<Vec<u8>> {
+    fn read_at(&self, name: &str, offset: u64, len_max: u64) -> io::Result<Vec<u8>> {
         let file = fs::File::open(self.path.join(name))?;
-        let len = file.metadata()?.len().min(len_max);
-        let mut bytes = Vec::with_capacity(usize::try_from(len).map_err(io::Error::other)?);
-        file.take(len_max).read_to_end(&mut bytes)?;
-        Ok(bytes)
+        let len = file.metadata()?.len().saturating_sub(offset).min(len_max);
+        let mut bytes = vec![0; usize::try_from(len).map_err(io::Error::other)?];
+        file.read_exact_at(&mut bytes, offset).map(|()| bytes)
+    }
+
+    fn free_bytes(&self) -> io::Result<u64> {
+        let space = rustix::fs::fstatvfs(&*self.handle)?;
+        Ok(space.f_bavail.saturating_mul(space.f_frsize))
     }
 
     fn create(&self, name: &str) -> io::Result<ProfiledFile> {

@@ -111,17 +111,8 @@ impl MemoryDisk {
         })
     }
 
-    /// Creates a disk with this state, without the contents of files that have no name.
     fn of(mut state: State) -> MemoryDisk {
-        let named = state.names.values().chain(state.synced_names.values()).copied();
-        let created = state.changes.iter().filter_map(|(change, _)| match change {
-            NameChange::Create(_, file) => Some(*file),
-            NameChange::Rename(..) | NameChange::Remove(_) => None,
-        });
-        let used: BTreeSet<usize> = named.chain(created).collect();
-        for (_, file) in state.files.iter_mut().enumerate().filter(|(at, _)| !used.contains(at)) {
-            *file = Contents::default();
-        }
+        state.free_unnamed();
         MemoryDisk(Arc::new(Mutex::new(state)))
     }
 
@@ -184,6 +175,23 @@ impl MemoryDisk {
 
     fn file(&self, name: &str) -> io::Result<usize> {
         self.0.lock().names.get(name).copied().ok_or_else(|| io::Error::from(ErrorKind::NotFound))
+    }
+}
+
+impl State {
+    /// Frees the contents of the files that have no name, and cannot get one back in a crash.
+    fn free_unnamed(&mut self) {
+        let named = self.names.values().chain(self.synced_names.values()).copied();
+        let created = self.changes.iter().filter_map(|(change, _)| match change {
+            NameChange::Create(_, file) => Some(*file),
+            NameChange::Rename(..) | NameChange::Remove(_) => None,
+        });
+        let used: BTreeSet<usize> = named.chain(created).collect();
+        for (at, file) in self.files.iter_mut().enumerate() {
+            if !file.now.is_empty() && !used.contains(&at) {
+                *file = Contents::default();
+            }
+        }
     }
 }
 
@@ -256,12 +264,16 @@ impl Disk for MemoryDisk {
         Ok(self.0.lock().names.keys().cloned().collect())
     }
 
-    fn read(&self, name: &str, len_max: u64) -> io::Result<Vec<u8>> {
+    fn read_at(&self, name: &str, offset: u64, len_max: u64) -> io::Result<Vec<u8>> {
         let file = self.file(name)?;
         let state = self.0.lock();
         let bytes = &state.files[file].now;
-        let len = usize::try_from(len_max).unwrap_or(usize::MAX).min(bytes.len());
-        Ok(bytes[..len].to_vec())
+        let within = |at: u64| usize::try_from(at).unwrap_or(usize::MAX).min(bytes.len());
+        Ok(bytes[within(offset)..within(offset.saturating_add(len_max))].to_vec())
+    }
+
+    fn free_bytes(&self) -> io::Result<u64> {
+        Ok(u64::MAX)
     }
 
     fn create(&self, name: &str) -> io::Result<MemoryFile> {
@@ -308,6 +320,7 @@ impl Disk for MemoryDisk {
         for (change, _) in changes.drain(..first_lost.unwrap_or(changes.len())) {
             change.apply(synced_names);
         }
+        state.free_unnamed();
         fault.map_or(Ok(()), |fault| Err(fault.error()))
     }
 }

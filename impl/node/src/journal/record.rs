@@ -1,7 +1,8 @@
 //! Records of a journal and their encoding. The tables in [`journal`](super) describe the format.
 
 use raftlab_core::{
-    Config, ConfigError, Durable, Effects, Features, Index, Input, LogId, Part, Raft, Term, Time, Voters,
+    Config, ConfigError, DiskIo, Durable, Effects, Features, Index, Input, Limits, LogId, Part, Raft, Term,
+    Time, Voters,
 };
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -17,7 +18,7 @@ pub const HEAD_BYTES: usize = 12;
 /// Format that this program writes and reads.
 ///
 /// A journal contains inputs of the core. So the format changes with the core's messages and with [`Durable`].
-pub const FORMAT: u32 = 3;
+pub const FORMAT: u32 = 4;
 
 pub const MAGIC: &[u8; 8] = b"raftjnl\n";
 
@@ -38,8 +39,8 @@ pub enum Kind {
     Begin = 1,
     /// Step of the core.
     Step = 2,
-    /// Batch passed to the disk.
-    Batch = 3,
+    /// Output of the driver, taken by the host.
+    Output = 3,
     /// Clean stop of the process.
     End = 4,
     /// Input in which the core panicked.
@@ -53,8 +54,8 @@ pub enum Record {
     CoreStart(Box<CoreStart>),
     /// Input of the core, and a summary of its result. The summary is never `None` in a record read from a file.
     Step(Step, Option<StepDigest>),
-    /// The host handed all waiting writes to the disk, as one batch.
-    Batch,
+    /// The host took the output of the driver: its messages, its batch for the disk, and its committed entries.
+    Output,
     /// Input in which the core panicked.
     Unfinished(Step),
     /// Clean stop of the process.
@@ -95,10 +96,10 @@ pub struct CoreConfig {
     pub initial_voters: Voters,
     /// Enabled features.
     pub features: Features,
-    /// Maximum number of entries per message.
-    pub max_entries: u64,
-    /// Maximum number of snapshot bytes per message.
-    pub max_chunk: u64,
+    /// Limits on messages and windows.
+    pub limits: Limits,
+    /// Behavior of a leader while its disk writes.
+    pub disk_io: DiskIo,
 }
 
 /// Summary of a core's state and effects after a step.
@@ -116,12 +117,12 @@ pub struct StepDigest {
 
 impl CoreConfig {
     /// Returns the recorded part of a core's configuration.
-    pub fn of(config: &Config) -> CoreConfig {
+    pub fn of(config: &Config, disk_io: DiskIo) -> CoreConfig {
         CoreConfig {
             initial_voters: config.initial_membership().voters().clone(),
             features: config.features(),
-            max_entries: config.max_entries() as u64,
-            max_chunk: config.max_chunk() as u64,
+            limits: *config.limits(),
+            disk_io,
         }
     }
 
@@ -131,14 +132,9 @@ impl CoreConfig {
     ///
     /// Returns an error if the configuration is invalid. No core can have run with it.
     pub fn config(&self, id: raftlab_core::NodeId) -> Result<Config, ConfigError> {
-        let size = |size: u64| usize::try_from(size).unwrap_or(usize::MAX);
-        let entries = size(self.max_entries);
-        let config = if self.initial_voters.is_empty() {
-            Config::joining(id, entries)
-        } else {
-            Config::new(id, self.initial_voters.clone(), entries)
-        };
-        config?.with(self.features).with_max_chunk(size(self.max_chunk))
+        let voters = self.initial_voters.clone();
+        let config = if voters.is_empty() { Config::joining(id) } else { Config::new(id, voters)? };
+        config.with(self.features).with_limits(self.limits)
     }
 }
 
@@ -210,7 +206,7 @@ pub fn decode(payload: &[u8]) -> Option<Record> {
             let (step, rest) = postcard::take_from_bytes(body).ok()?;
             Some(Record::Step(step, Some(decode_all(rest)?)))
         }
-        Kind::Batch => body.is_empty().then_some(Record::Batch),
+        Kind::Output => body.is_empty().then_some(Record::Output),
         Kind::End => Some(Record::End { steps: decode_all(body)? }),
         Kind::Unfinished => Some(Record::Unfinished(decode_all(body)?)),
     }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use raftlab_core::{Index, NodeId, Request};
 use serde::{Deserialize, Serialize};
 
-use super::{Pair, Shard};
+use super::{Shard, Stored};
 use crate::peers::{Address, HostPort};
 
 /// Version of the command format.
@@ -161,20 +161,25 @@ impl Operation {
         }
     }
 
-    pub(super) fn execute(self, at: Index, shard: &mut Shard) -> Response {
+    /// Executes the operation of the entry at index `at`, whose command is `encoded`.
+    pub(super) fn execute(self, at: Index, encoded: &Arc<[u8]>, shard: &mut Shard) -> Response {
         let (key, value) = match self {
-            Operation::Put { key, value } => (key, Some(value)),
+            Operation::Put { key, value } => {
+                // The value is the last field of the command.
+                let start = encoded.len() - value.0.len();
+                (key, Some(Stored { bytes: Arc::clone(encoded), start, revision: at }))
+            }
             Operation::Delete { key } => (key, None),
             Operation::CompareAndSwap { key, expected, value } => {
-                let present = shard.get(&key).map(|pair| &pair.value);
-                if present != expected.as_ref() {
-                    return Response::Mismatch { value: present.cloned() };
+                let present = shard.get(&key).map(Stored::value);
+                if present != expected.as_ref().map(|expected| &*expected.0) {
+                    return Response::Mismatch { value: present.map(Bytes::from) };
                 }
-                (key, value)
+                (key, value.map(|value| Stored::new(value.0, at)))
             }
         };
         let before = match value {
-            Some(value) => shard.insert(key, Pair { value, revision: at }),
+            Some(value) => shard.insert(key, value),
             None => shard.remove(&key),
         };
         Response::Done { revision: at, existed: before.is_some() }

@@ -115,6 +115,11 @@ fn log(page: &mut Page<'_>, Metrics { status, refused, .. }: &Metrics) -> fmt::R
     page.add("keys", "Number of keys", gauge(status.keys))?;
     page.add("snapshot_taken", "Snapshots taken by this server", counter(count.snapshots_taken))?;
     page.add("snapshot_installed", "Snapshots installed from a leader", counter(count.snapshots_installed))?;
+    page.add(
+        "snapshot_failed",
+        "Snapshots given up because the disk was full",
+        counter(count.snapshots_failed),
+    )?;
     page.add("snapshot_chunks_ignored", "Chunks received but not used", counter(count.chunks_ignored))
 }
 

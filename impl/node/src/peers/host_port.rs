@@ -42,6 +42,15 @@ impl HostPort {
         if let Form::Name(name, _) = &self.0 { Some(name) } else { None }
     }
 
+    /// Returns the port.
+    pub fn port(&self) -> u16 {
+        match self.0 {
+            Form::V4(address) => address.port(),
+            Form::V6(address) => address.port(),
+            Form::Name(_, port) => port,
+        }
+    }
+
     /// Returns the same host with another port.
     #[must_use]
     pub fn with_port(mut self, port: u16) -> HostPort {

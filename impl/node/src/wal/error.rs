@@ -81,7 +81,7 @@ pub enum OpenError {
     Contradictory {
         /// Name of the file.
         file: String,
-        /// Number of the record in the file, from 1; 0 if the file is a snapshot.
+        /// Number of the record in the file, from 1.
         record: u64,
     },
 }
@@ -164,7 +164,7 @@ impl From<WriteError> for OpenError {
 }
 
 impl WriteError {
-    pub(super) fn of(doing: impl Into<String>) -> impl FnOnce(io::Error) -> WriteError {
+    pub(crate) fn of(doing: impl Into<String>) -> impl FnOnce(io::Error) -> WriteError {
         move |error| WriteError {
             operation: doing.into(),
             error: error.to_string(),

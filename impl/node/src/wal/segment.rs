@@ -15,8 +15,10 @@
 //! | 8 | length of the file |
 //! | 8 | end of the initial records, which were written before the segment got its name |
 //! | 16 | index and term of the snapshot before the first record; 0 if there is none |
-//! | 1 | 1 for a checkpoint, which needs no earlier segment |
-//! | 47 | zeros |
+//! | 1 | 1 for a checkpoint, the first segment after a snapshot |
+//! | 7 | zeros |
+//! | 8 | in a checkpoint: number of the first segment that contains its entries |
+//! | 32 | zeros |
 
 use raftlab_core::{Index, LogId, NodeId, Term};
 
@@ -27,7 +29,7 @@ use super::frame::{Seed, u32_at};
 pub const HEADER_BYTES: usize = 128;
 
 /// Format of the segments that this program writes and reads.
-pub const FORMAT: u32 = 4;
+pub const FORMAT: u32 = 5;
 
 const MAGIC: &[u8; 8] = b"raftlog\n";
 
@@ -45,8 +47,10 @@ pub struct Header {
     pub len: u64,
     /// End offset of the records that the segment was created with. They were synced, so a crash cannot tear them.
     pub initial_end: u64,
-    /// True if the segment is a checkpoint, so that no earlier segment is needed.
+    /// True if the segment is a checkpoint, so that earlier segments are needed only for their entries.
     pub is_checkpoint: bool,
+    /// Number of the first segment that contains a checkpoint's entries: its own, or an earlier one.
+    pub entries_from: u64,
     /// Snapshot that a checkpoint builds on; [`LogId::ZERO`] if there is none.
     pub snapshot: LogId,
 }
@@ -59,6 +63,11 @@ pub fn segment_name(number: u64) -> String {
 /// Returns the file name of the snapshot whose last entry is `last`.
 pub fn snapshot_name(last: LogId) -> String {
     format!("snapshot-{:016x}-{:016x}", last.index.0, last.term.0)
+}
+
+/// Parses the file name of a snapshot into the index of its last entry.
+pub fn snapshot_index(name: &str) -> Option<Index> {
+    number_after("snapshot-", name.rsplit_once('-')?.0).map(Index)
 }
 
 /// Returns the name of the empty file that shows that this segment has existed.
@@ -100,6 +109,7 @@ impl Header {
             bytes[32 + 8 * at..40 + 8 * at].copy_from_slice(&word.to_le_bytes());
         }
         bytes[80] = u8::from(self.is_checkpoint);
+        bytes[88..96].copy_from_slice(&self.entries_from.to_le_bytes());
         let check = crc32c::crc32c(&bytes[16..]);
         bytes[12..16].copy_from_slice(&check.to_le_bytes());
         bytes
@@ -130,6 +140,7 @@ impl Header {
             initial_end: u64_at(head, 56),
             snapshot: LogId::new(Term(u64_at(head, 72)), Index(u64_at(head, 64))),
             is_checkpoint: head[80] == 1,
+            entries_from: u64_at(head, 88),
         })
     }
 
@@ -140,12 +151,12 @@ impl Header {
 }
 
 /// Returns the 8-byte integer at offset `at`. All of it must be within `bytes`.
-pub fn u64_at(bytes: &[u8], at: usize) -> u64 {
+fn u64_at(bytes: &[u8], at: usize) -> u64 {
     u64::from_le_bytes(bytes[at..at + 8].try_into().expect("eight bytes"))
 }
 
-/// Returns the cluster and the server, which all file headers store in the same way.
-pub fn identity_at(bytes: &[u8], at: usize) -> Identity {
+/// Returns the cluster and the server at offset `at`.
+fn identity_at(bytes: &[u8], at: usize) -> Identity {
     let cluster = u128::from_le_bytes(bytes[at..at + 16].try_into().expect("sixteen bytes"));
     Identity { cluster, server: NodeId(u64_at(bytes, at + 16)) }
 }

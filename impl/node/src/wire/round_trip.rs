@@ -5,12 +5,14 @@
 
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
+
 /// Maximum age in microseconds of a peer's timestamp that is still echoed back to it. Measured round-trip times above
 /// this limit are discarded, too.
 const HELD_MICROS_MAX: u64 = 10_000_000;
 
 /// Timestamps in a datagram: the low 32 bits of microseconds. Each server uses its own clock.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Stamps {
     /// Time of sending, on the sender's clock. Always odd, so never 0.
     pub sent: u32,

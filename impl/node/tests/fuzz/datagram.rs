@@ -8,14 +8,13 @@
 use std::sync::{Arc, OnceLock};
 
 use raftlab_core::{
-    AppendResult, Body, Command, Config, Durable, Entry, Features, Index, Input, Lease, LogId, Membership,
-    Message, NodeId, Payload, Raft, ReadMode, Round, Snapshot, Span, Term, Time, Timer, Voters, Write,
+    AppendResult, Body, Chunk, Command, Config, Durable, Entry, Features, Index, Input, Lease, LogId,
+    Membership, Message, NodeId, Payload, Raft, ReadMode, Round, Snapshot, Span, Term, Time, Timer, Voters,
+    Write,
 };
 use raftlab_node::amnesia::{Claims, WriteId};
 use raftlab_node::kv;
-use raftlab_node::wire::{
-    Arrivals, Codec, DATAGRAM_BYTES_MAX, Dropped, Header, Key, Limits, RoundTrip, Stamps, coalesce,
-};
+use raftlab_node::wire::{Arrivals, Codec, DATAGRAM_BYTES_MAX, Dropped, Header, Key, RoundTrip, Stamps};
 
 use super::harness::{Reached, Source};
 
@@ -25,6 +24,11 @@ const OWN: NodeId = NodeId(1);
 
 /// Maximum number of datagrams in one case.
 const DATAGRAMS_MAX: usize = 4;
+
+const TIMERS: [Timer; 7] = {
+    use Timer::{Commit, Election, Heartbeat, LeaderContact, Quorum, Retry, Transfer};
+    [Election, Heartbeat, Retry(NodeId(2)), Commit, LeaderContact, Quorum, Transfer]
+};
 
 /// Sends a few datagrams to servers in several roles.
 ///
@@ -61,7 +65,7 @@ pub fn run(input: &[u8], reached: &mut Reached) {
 }
 
 fn codec(own: NodeId, incarnation: u64) -> Codec {
-    Codec::new(CLUSTER, own, incarnation, Key::new(SECRET), Limits::default())
+    Codec::new(CLUSTER, own, incarnation, Key::new(SECRET))
 }
 
 /// Returns a datagram for the server [`OWN`]: valid, damaged, with invalid content, or noise.
@@ -82,7 +86,7 @@ fn datagram(source: &mut Source) -> Vec<u8> {
     let mut write = || WriteId { incarnation: source.number(), number: source.number() };
     let claims = Claims { last: write(), earlier: write(), of_receiver: write() };
     let header = Header { receiver_incarnation, sequence, stamps, claims };
-    let sent = codec(from, incarnation).encode(OWN, header, Some(message), &mut bytes);
+    let sent = codec(from, incarnation).encode(OWN, header, Some(&message), &mut bytes);
     assert!(sent.is_some(), "the message fits into a datagram");
     match kind {
         // Unchanged.
@@ -130,8 +134,16 @@ fn message(source: &mut Source) -> Message {
             promise: Span(source.number()),
         },
         11..=13 => chunk(source),
-        14 => Body::SnapshotReply { last: id(source), held: source.number() },
-        _ => [Body::TimeoutNow, Body::NewerTerm][usize::from(source.coin())].clone(),
+        14 => Body::SnapshotReply {
+            last: id(source),
+            held: source.number(),
+            refused: source.coin().then(|| source.number()),
+        },
+        _ => {
+            let removed =
+                Body::Removed { at: raftlab_core::LogId::new(raftlab_core::Term(1), Index(source.number())) };
+            source.one_of(&[Body::TimeoutNow, Body::NewerTerm, removed]).clone()
+        }
     };
     Message { term, body }
 }
@@ -172,13 +184,13 @@ fn chunk(source: &mut Source) -> Body {
     let (count, is_whole) = (source.below(30), source.coin());
     let data = source.bytes(count);
     let (offset, length) = if is_whole { (0, data.len() as u64) } else { (source.number(), source.number()) };
-    Body::InstallSnapshot {
+    Body::InstallSnapshot(Chunk {
         last: id(source),
         membership: membership(source),
         offset,
         length,
         data: data.into(),
-    }
+    })
 }
 
 /// A server and its disk.
@@ -200,10 +212,13 @@ impl Server {
         self.step(Input::Receive { from, message: message.clone() }, reached);
         // Timeouts and client requests can reveal what an invalid message has damaged.
         match source.byte() % 16 {
-            0 => self.step(Input::Timeout(*source.one_of(&Timer::ALL)), reached),
+            0 => self.step(Input::Timeout(*source.one_of(&TIMERS)), reached),
             1 => self.step(Input::Propose(Command::new(b"x")), reached),
             2 => self.step(Input::Read(raftlab_core::ReadId(1)), reached),
-            3 => self.step(Input::Compact { through: self.raft.commit(), state: b"s"[..].into() }, reached),
+            3 => self.step(
+                Input::Compact { through: self.raft.commit(), length: 1, reference: [].into() },
+                reached,
+            ),
             4 => self.restart(),
             _ => {}
         }
@@ -213,7 +228,12 @@ impl Server {
     fn step(&mut self, input: Input, reached: &mut Reached) {
         self.now = self.now.after(Span(1000));
         let (term, commit, vote) = (self.raft.term(), self.raft.commit(), self.raft.voted_for());
-        let effects = self.raft.step(self.now, input);
+        let mut effects = self.raft.step(self.now, input);
+        let chunks = std::mem::take(&mut effects.chunks_to_store);
+        let data = |length| vec![7; usize::try_from(length).expect("a chunk is short")].into();
+        self.assert_decodable(
+            effects.chunks_to_send.iter().map(|it| (it.to, it.message(data(it.length)))).collect(),
+        );
         let outbox = effects.persist(|writes| {
             reached.note("steps with writes");
             for write in writes {
@@ -229,9 +249,8 @@ impl Server {
         assert!(self.raft.term() > term || is_kept, "{:?}: vote changed in a term: {votes:?}", self.raft);
         self.assert_durable();
         self.assert_decodable(outbox.messages);
-        if let Some(snapshot) = outbox.restored {
+        if outbox.restored.is_some() {
             reached.note("installed snapshots");
-            let _ = kv::Store::restore(&snapshot.state);
         }
         for entry in outbox.committed {
             reached.note("committed entries");
@@ -242,14 +261,16 @@ impl Server {
         if let Some(persisted) = outbox.persisted {
             self.step(Input::Persisted(persisted), reached);
         }
+        for chunk in chunks {
+            self.step(if chunk.is_last() { chunk.completed([].into()) } else { chunk.stored() }, reached);
+        }
     }
 
     /// Asserts that other servers can decode these messages.
-    fn assert_decodable(&self, mut messages: Vec<(NodeId, Message)>) {
-        coalesce(&mut messages);
+    fn assert_decodable(&self, messages: Vec<(NodeId, Message)>) {
         let (own, mut bytes) = (codec(OWN, 9), Vec::new());
         for (to, message) in messages.into_iter().filter(|(to, _)| *to != OWN) {
-            let sent = own.encode(to, Header::default(), Some(message.clone()), &mut bytes);
+            let sent = own.encode(to, Header::default(), Some(&message), &mut bytes);
             let read = codec(to, 9).decode(&bytes);
             let is_read =
                 sent.is_some() && read.as_ref().is_ok_and(|read| read.message.as_ref() == Some(&message));
@@ -296,7 +317,7 @@ fn servers() -> &'static [Server] {
 }
 
 fn recovered(features: Features, durable: Durable) -> Server {
-    let config = Config::new(OWN, Voters::new([1, 2, 3].map(NodeId)), 4).expect("the server is a voter");
+    let config = Config::new(OWN, Voters::new([1, 2, 3].map(NodeId))).expect("the server is a voter");
     let (raft, _) = Raft::recover(config.with(features), durable.clone());
     Server { raft, durable, now: Time(0) }
 }
@@ -320,7 +341,8 @@ fn behind_a_snapshot() -> Durable {
     durable.apply(&Write::Snapshot(Arc::new(Snapshot {
         last: LogId::new(Term(1), Index(2)),
         membership: Arc::new(Membership::of(Voters::new([1, 2, 3].map(NodeId)))),
-        state: b"state"[..].into(),
+        length: 5,
+        reference: [].into(),
     })));
     durable
 }

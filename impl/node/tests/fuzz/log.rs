@@ -4,16 +4,15 @@
 //! new writes must be readable. If it rejects a directory, it must not change any file.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, OnceLock};
+use std::sync::OnceLock;
 
-use raftlab_core::{
-    Command, Durable, Entry, Index, LogId, Membership, NodeId, Payload, Snapshot, Span, Term, Voters, Write,
-};
+use raftlab_core::{Command, Durable, Entry, Index, LogId, NodeId, Payload, Span, Term, Write};
 use raftlab_node::amnesia::KnownWrites;
 use raftlab_node::disk::{Disk, File, MemoryDisk};
 use raftlab_node::wal::{Identity, OpenError, Wal};
 
 use super::harness::{Reached, Source};
+use crate::wal::{snapshot, write};
 
 const OURS: Identity = Identity { cluster: 0x5eed, server: NodeId(1) };
 
@@ -26,8 +25,6 @@ const SEGMENT_HEAD_BYTES: usize = 128;
 const BLOCK_BYTES: usize = 16;
 /// Value of the bytes of a segment that no record uses.
 const FREE: u8 = 0xff;
-/// Size of the head of a snapshot, in bytes.
-const SNAPSHOT_HEAD_BYTES: usize = 40;
 
 /// Content of a directory, by file name.
 type Files = BTreeMap<String, Vec<u8>>;
@@ -107,7 +104,7 @@ fn noise(source: &mut Source) -> Files {
     let mut files = Files::new();
     for _ in 0..=source.below(3) {
         let (name, count) = (*source.one_of(&names), source.below(300));
-        let mut bytes = if source.coin() { b"raftlog\n\x03\0\0\0".to_vec() } else { Vec::new() };
+        let mut bytes = if source.coin() { b"raftlog\n\x05\0\0\0".to_vec() } else { Vec::new() };
         bytes.extend(source.bytes(count));
         files.insert(name.into(), bytes);
     }
@@ -170,7 +167,7 @@ fn postcard_writes(source: &mut Source) -> Vec<u8> {
     let write = |source: &mut Source| match source.byte() % 5 {
         4 => Write::Promise(Span(source.number())),
         0 => Write::Vote { term: Term(source.number()), voted_for: source.coin().then_some(NodeId(2)) },
-        1 => snapshot(source.number(), source.number()),
+        1 => snapshot(source.number(), source.number(), 17),
         _ => {
             let entries =
                 (0..source.below(3)).map(|_| Entry { id: id(source), payload: Payload::Noop }).collect();
@@ -196,14 +193,9 @@ fn forge_head(source: &mut Source, files: &mut Files) {
 /// Changes a snapshot and updates its checksum.
 fn forge_snapshot(source: &mut Source, files: &mut Files) {
     let Some(bytes) = one(source, files, "snapshot-") else { return };
-    if bytes.len() < SNAPSHOT_HEAD_BYTES {
-        return;
-    }
-    let mut content = bytes.split_off(16);
-    source.mutate(&mut content);
-    bytes.extend(content);
-    let check = crc32c::crc32c(&bytes[16..]);
-    bytes[12..16].copy_from_slice(&check.to_le_bytes());
+    bytes.truncate(bytes.len().saturating_sub(4));
+    source.mutate(bytes);
+    bytes.extend(crc32c::crc32c(bytes).to_le_bytes());
 }
 
 /// Clears sectors of the last record, as in a crash during a write.
@@ -283,7 +275,7 @@ fn logs() -> &'static [Files] {
         let mut wal = opened.expect("an empty disk is a new log").wal;
         let mut logs = vec![files_of(&disk)];
         for batch in workload() {
-            wal.write(&batch).expect("this disk does not fail");
+            write(&mut wal, &batch).expect("this disk does not fail");
             logs.push(files_of(&disk));
         }
         logs
@@ -307,18 +299,10 @@ fn workload() -> Vec<Vec<Write>> {
         vec![log(1, 4, &[900])],
         vec![vote(2), log(2, 3, &[0, 40])],
         vec![log(2, 5, &[1000])],
-        vec![snapshot(2, 4)],
+        vec![snapshot(2, 4, 17)],
         vec![log(2, 6, &[20])],
         vec![log(2, 7, &[1200])],
     ]
-}
-
-fn snapshot(term: u64, index: u64) -> Write {
-    Write::Snapshot(Arc::new(Snapshot {
-        last: LogId::new(Term(term), Index(index)),
-        membership: Arc::new(Membership::of(Voters::new([1, 2, 3].map(NodeId)))),
-        state: b"the state machine"[..].into(),
-    }))
 }
 
 fn disk_of(files: &Files) -> MemoryDisk {

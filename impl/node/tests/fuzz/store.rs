@@ -6,6 +6,7 @@ use raftlab_core::{Entry, Index, LogId, Payload, Request, Sequence, SessionId, T
 use raftlab_node::kv::{Command, Operation, Store};
 
 use super::harness::{Reached, Source};
+use crate::kv::restore;
 
 /// Decodes a randomly mutated command or snapshot.
 ///
@@ -38,15 +39,17 @@ fn command(bytes: &[u8], reached: &mut Reached) {
         }
         Err(_) => reached.note("invalid commands"),
     }
-    let again = Store::restore(&store.snapshot());
-    assert_eq!(again.as_ref(), Ok(&store), "{outcome:?}");
+    let again = restore(&store.snapshot()).ok();
+    assert_eq!(again.as_ref(), Some(&store), "{outcome:?}");
 }
 
 fn snapshot(bytes: &[u8], reached: &mut Reached) {
-    match Store::restore(bytes) {
+    // With a valid checksum, so that the damage reaches the decoder.
+    let content = &bytes[..bytes.len().saturating_sub(4)];
+    match restore(&[content, &crc32c::crc32c(content).to_le_bytes()].concat()) {
         Ok(mut store) => {
             reached.note("snapshots");
-            assert_eq!(Store::restore(&store.snapshot()).as_ref(), Ok(&store));
+            assert_eq!(restore(&store.snapshot()).ok().as_ref(), Some(&store));
             let next = LogId::new(Term(1), store.applied().index.next());
             if next.index > store.applied().index {
                 let command = Command::Execute { request: Some(request(1)), operation: put("k", "w") };

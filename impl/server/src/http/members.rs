@@ -31,6 +31,9 @@ pub async fn change(State(app): State<App>, body: Bytes) -> Result<Response, Err
 }
 
 /// Carries out a request. Returns the index of its log entry, or 0 if it has none.
+///
+/// A transfer of leadership replaces the one in progress, and a transfer to the leader itself only cancels that. So only
+/// changes of the membership are refused during a transfer.
 async fn apply(app: &App, request: MemberRequest) -> Result<Index, ErrorResponse> {
     let (request, successor) = match request {
         MemberRequest::AddLearner { server, peer, http } => {
@@ -48,7 +51,9 @@ async fn apply(app: &App, request: MemberRequest) -> Result<Index, ErrorResponse
         Reply::Transferring(to) if successor == Some(to) => Ok(Index(0)),
         Reply::Transferring(to) => Err(error_response(
             Code::Refused,
-            format!("leadership is already moving to {to}: try again afterwards"),
+            format!(
+                "leadership is moving to {to}: try again afterwards, or cancel that with a transfer to the leader itself"
+            ),
         )),
         other => Err(error_response(Code::Unknown, format!("unexpected reply to a change: {other:?}"))),
     }

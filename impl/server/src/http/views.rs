@@ -57,10 +57,12 @@ pub async fn readyz(State(app): State<App>) -> Response {
     let status = app.handle.status();
     let reason = if app.handle.shared().is_stopping() {
         "the server is stopping\n"
+    } else if status.is_removed {
+        "this server was removed from the cluster\n"
     } else if status.leader.is_none() {
         "no leader is known\n"
-    } else if status.applied < status.commit {
-        "the state machine has not caught up with the log\n"
+    } else if status.is_behind {
+        "this server has not caught up with the leader\n"
     } else {
         return "ok\n".into_response();
     };

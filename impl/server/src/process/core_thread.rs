@@ -7,24 +7,22 @@ use std::sync::mpsc::SyncSender;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use raftlab_core::{Message, NodeId, Term, Time, Timer};
+use raftlab_core::{Batch, Input as CoreInput, Term, Time, Timer};
 use raftlab_node::chaos::Fault;
 use raftlab_node::clock::{Clock, TRUE_RATE_PPM};
 use raftlab_node::event::EventKind;
 use raftlab_node::journal::Journal;
 use raftlab_node::kv::Command;
-use raftlab_node::node::{Node, NodeInput, Output, Reply, Request, RequestId};
+use raftlab_node::node::{Node, NodeInput, Output, Request, RequestId};
 use raftlab_node::peers::{Address, Peers};
-use raftlab_node::replica::Batch;
 use raftlab_node::status::Status;
-use raftlab_node::wal::WriteError;
 use tracing::trace_span;
 
 use super::disk_thread::{self, Log};
 use super::inbox::{Disconnected, Inbox};
-use super::inputs::Inputs;
 use super::shared::Shared;
-use super::transport::Transport;
+use super::snapshot_threads::SnapshotThreads;
+use super::transport::Port;
 use super::{EndError, Input, Respond};
 
 /// Maximum time to wait for inputs. The published status is updated at least this often, which shows that the thread
@@ -51,18 +49,16 @@ pub enum Disk {
 pub struct Core {
     pub node: Node,
     pub disk: Disk,
-    pub transport: Transport,
+    pub snapshots: SnapshotThreads,
+    pub port: Arc<Port>,
+    /// Buffer in which datagrams are encoded.
+    pub datagram: Vec<u8>,
     /// Journal in which all inputs of the core are recorded. `None` without `--record`.
     pub journal: Option<Journal>,
-    /// Replies to clients, held back until the inputs that caused them are in the journal.
-    pub replies: Vec<(Respond, Reply)>,
-    /// Sending end of this thread's own queue. Threads that create snapshots return them through it.
-    pub inputs: Inputs,
     pub shared: Arc<Shared>,
     /// Addresses of this server. It records them in the log when it is the leader.
     pub address: Address,
     pub clock: Clock,
-    pub messages: Vec<(NodeId, Message)>,
     pub clients: BTreeMap<RequestId, Respond>,
     pub request_id: u64,
     /// Addresses that the transport already knows.
@@ -74,8 +70,7 @@ pub struct Core {
 
 impl Core {
     /// Runs until another thread stops the server, or an error occurs.
-    pub fn run(mut self, first: Output, mut inbox: Inbox) -> Result<(), EndError> {
-        self.collect(first);
+    pub fn run(mut self, mut inbox: Inbox) -> Result<(), EndError> {
         let ended = self.run_loop(&mut inbox);
         // Requests that still wait may take effect or not, so their clients get no reply.
         self.clients.clear();
@@ -103,38 +98,47 @@ impl Core {
                 }
                 self.handle(input)?;
             }
-            let output = self.node.wake(self.now())?;
-            self.collect(output);
-            self.record_own_address()?;
-            self.release()?;
-            self.transport.greet(self.node.replica().raft().peers());
+            self.node.wake(self.now());
+            self.record_own_address();
+            self.carry_out()?;
+            if !self.node.raft().is_removed() {
+                self.port.greet_if_due(self.node.raft().peers());
+            }
             self.publish_if_due();
         }
     }
 
-    /// Writes the waiting batch, or hands it to the disk thread, and sends the messages and replies. The journal
-    /// is written first: nothing may leave the server before the inputs that caused it are recorded.
-    fn release(&mut self) -> Result<(), EndError> {
+    /// Carries out the node's output. The journal is written first: nothing may leave the server before the inputs that
+    /// caused it are recorded.
+    fn carry_out(&mut self) -> Result<(), EndError> {
         let mut has_written = false;
         loop {
-            let batch = self.node.batch();
-            has_written |= batch.as_ref().is_some_and(|batch| !batch.writes().is_empty());
+            let Output { messages, replies, mut batch, jobs } = self.node.output();
             if let Some(journal) = &mut self.journal {
                 journal.flush().map_err(EndError::Journal)?;
             }
-            for (respond, reply) in self.replies.drain(..) {
-                respond(reply);
+            for (request_id, reply) in replies {
+                if let Some(respond) = self.clients.remove(&request_id) {
+                    respond(reply);
+                }
             }
-            if matches!(self.disk, Disk::OwnThread(_)) {
-                // Messages that do not depend on the write leave before it.
-                self.transport.send(&mut self.messages);
+            if let Disk::Thread(batches) = &self.disk
+                && let Some(batch) = batch.take()
+            {
+                // The disk thread is gone only after an error, which it has reported.
+                let _ = batches.send(batch);
             }
-            let is_done = batch.map_or(Ok(false), |batch| self.write(batch))?;
-            self.transport.send(&mut self.messages);
+            for (to, message) in &messages {
+                self.port.send(*to, Some(message), &mut self.datagram);
+            }
+            for job in jobs {
+                self.snapshots.submit(job);
+            }
             // A finished write can release more messages, replies and writes.
-            if !is_done {
-                break;
-            }
+            let (Disk::OwnThread(wal), Some(batch)) = (&mut self.disk, batch) else { break };
+            let confirmation = disk_thread::write(wal, batch, &self.shared)?;
+            self.step(NodeInput::Core(confirmation));
+            has_written = true;
         }
         // Preparing the next segment syncs, too. No reply should wait for that.
         if let Disk::OwnThread(wal) = &mut self.disk {
@@ -156,12 +160,12 @@ impl Core {
     }
 
     fn wait_time(&self) -> Duration {
-        let due = self.node.next_wake().and_then(|due| self.clock.until(due, self.real()));
+        let due = self.node.driver().next_due().and_then(|due| self.clock.until(due, self.real()));
         due.map_or(WAIT_MAX, |span| Duration::from_micros(span.0).min(WAIT_MAX))
     }
 
     fn handle(&mut self, input: Input) -> Result<(), EndError> {
-        let raft = self.node.replica().raft();
+        let raft = self.node.raft();
         let span = trace_span!(
             "input",
             kind = input.kind(),
@@ -170,36 +174,28 @@ impl Core {
         );
         let _entered = span.enter();
         match input {
-            Input::Written(written) => {
-                let output = self.node.finish(self.now(), written?)?;
-                self.collect(output);
-            }
-            Input::Message(from, message) => {
-                self.transport.note_received(from, &message.body);
-                self.step(NodeInput::Receive { from, message })?;
-            }
+            Input::Written(confirmation) => self.step(NodeInput::Core(confirmation?)),
+            Input::Message(from, message) => self.step(NodeInput::Core(CoreInput::Receive { from, message })),
             Input::Request(request, respond) => {
                 self.request_id += 1;
                 self.clients.insert(RequestId(self.request_id), respond);
-                self.step(NodeInput::Request(RequestId(self.request_id), request))?;
+                self.step(NodeInput::Request(RequestId(self.request_id), request));
             }
             Input::Amnesia(proof) => return Err(EndError::Amnesia(proof, self.address.clone())),
-            Input::Snapshot(event) => self.step(event)?,
+            Input::Snapshot(done) => self.step(NodeInput::Snapshot(done?)),
             Input::Pause(span) => {
                 self.shared.fired.increment(Fault::Pause);
                 thread::sleep(span);
             }
-            Input::ElectionTimeout => _ = self.node.expire(Timer::Election, self.now()),
+            Input::ElectionTimeout => self.step(NodeInput::Core(CoreInput::Timeout(Timer::Election))),
             Input::Clock { rate_ppm, jump_us } => self.adjust_clock(rate_ppm, jump_us),
             Input::Stop => {}
         }
         Ok(())
     }
 
-    fn step(&mut self, event: NodeInput) -> Result<(), EndError> {
-        let output = self.node.step(self.now(), event)?;
-        self.collect(output);
-        Ok(())
+    fn step(&mut self, input: NodeInput) {
+        self.node.step(self.now(), input);
     }
 
     fn adjust_clock(&mut self, rate_ppm: Option<u64>, jump_us: i64) {
@@ -211,43 +207,6 @@ impl Core {
             self.clock.jump(jump_us, real);
             self.shared.fired.increment(Fault::ClockJump);
         }
-    }
-
-    fn collect(&mut self, output: Output) {
-        self.messages.extend(output.messages);
-        for (request_id, reply) in output.replies {
-            if let Some(respond) = self.clients.remove(&request_id) {
-                self.replies.push((respond, reply));
-            }
-        }
-        if let Some(store) = output.snapshot {
-            let (inputs, shared) = (self.inputs.clone(), Arc::clone(&self.shared));
-            let term = self.node.replica().raft().term();
-            thread::spawn(move || {
-                let (through, state) = (store.applied().index, store.snapshot().into());
-                shared.emit(term, EventKind::Snapshot { through: through.0 });
-                // This fails only if the process has ended meanwhile.
-                let _ = inputs.send(Input::Snapshot(NodeInput::Snapshot { through, state }));
-            });
-        }
-    }
-
-    /// Writes a batch, or hands it to the disk thread. Returns whether the write is done and its effects were
-    /// applied.
-    fn write(&mut self, batch: Batch) -> Result<bool, EndError> {
-        let written = match &mut self.disk {
-            // A batch without writes does not need the disk.
-            _ if batch.writes().is_empty() => batch.write(|_| Ok::<(), WriteError>(()))?,
-            Disk::OwnThread(wal) => disk_thread::write(wal, batch, &self.shared)?,
-            Disk::Thread(batches) => {
-                // The disk thread is gone only after an error, which it has reported.
-                let _ = batches.send(batch);
-                return Ok(false);
-            }
-        };
-        let output = self.node.finish(self.now(), written)?;
-        self.collect(output);
-        Ok(true)
     }
 
     /// Publishes the status if it changed or is due.
@@ -266,7 +225,7 @@ impl Core {
         let status = Status::of(&self.node);
         if status.peers != self.known {
             self.known = status.peers.clone();
-            self.transport.port.learn(&self.known);
+            self.port.learn(&self.known);
         }
         for kind in before.changes(&status) {
             let is_new_leader = matches!(kind, EventKind::Leader { .. });
@@ -279,17 +238,17 @@ impl Core {
     }
 
     /// Records the leader's own addresses in the log, once per term, so that every server can redirect clients to it.
-    fn record_own_address(&mut self) -> Result<(), EndError> {
-        let raft = self.node.replica().raft();
+    fn record_own_address(&mut self) {
+        let raft = self.node.raft();
         let (own, term) = (raft.id(), raft.term());
         if !raft.is_leader()
             || self.address_recorded_in == term
             || self.node.store().peers().get(own).as_ref() == Some(&self.address)
         {
-            return Ok(());
+            return;
         }
         self.address_recorded_in = term;
         let note = Request::Execute(Command::Note { server: own, address: self.address.clone() });
-        self.step(NodeInput::Request(OWN_REQUEST, note))
+        self.step(NodeInput::Request(OWN_REQUEST, note));
     }
 }

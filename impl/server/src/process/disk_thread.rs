@@ -3,9 +3,8 @@
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
-use raftlab_core::{Time, Write};
+use raftlab_core::{Batch, Time, Write};
 use raftlab_node::disk::Directory;
-use raftlab_node::replica::{Batch, Written};
 use raftlab_node::wal::{Wal, WriteError};
 
 use super::inputs::Inputs;
@@ -43,8 +42,8 @@ pub fn write_batches(mut wal: Log, batches: &Receiver<Batch>, done: &Inputs, sha
     }
 }
 
-/// Writes one batch to the log, and records how long that took.
-pub fn write(wal: &mut Log, batch: Batch, shared: &Shared) -> Result<Written, WriteError> {
+/// Writes one batch to the log, and records how long that took. Returns its confirmation.
+pub fn write(wal: &mut Log, batch: Batch, shared: &Shared) -> Result<raftlab_core::Input, WriteError> {
     let began = Instant::now();
     let written = batch.write(|writes| write_with_ids(wal, writes, shared));
     shared.syncs.note(began.elapsed());

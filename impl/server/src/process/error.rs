@@ -8,6 +8,7 @@ use raftlab_core::NodeId;
 use raftlab_node::amnesia::Amnesia;
 use raftlab_node::kv::RestoreError;
 use raftlab_node::peers::{Address, PeersError};
+use raftlab_node::snapshots::JobError;
 use raftlab_node::wal::{OpenError, WriteError};
 use raftlab_node::wire::KeyError;
 use raftlab_units::{DURATION_MAX, Failure};
@@ -109,8 +110,8 @@ pub enum EndError {
     )]
     Disk(WriteError),
     /// A leader sent an invalid snapshot.
-    #[error(transparent)]
-    Snapshot(#[from] RestoreError),
+    #[error("the leader has sent a snapshot that this server cannot use: {0}")]
+    Snapshot(RestoreError),
     /// A peer has proved that the log lacks writes that were synced. Contains the addresses of this server.
     #[error(
         "{0}.\n\
@@ -149,6 +150,15 @@ impl From<EndError> for Failure {
 impl From<WriteError> for EndError {
     fn from(error: WriteError) -> EndError {
         if error.is_full { EndError::Full(error) } else { EndError::Disk(error) }
+    }
+}
+
+impl From<JobError> for EndError {
+    fn from(error: JobError) -> EndError {
+        match error {
+            JobError::Disk(error) => error.into(),
+            JobError::Invalid(error) => EndError::Snapshot(error),
+        }
     }
 }
 

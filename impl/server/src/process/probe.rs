@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
+use raftlab_core::Timing;
 use raftlab_node::disk::{Disk, File};
-use raftlab_node::timers::Timing;
 use tracing::{debug, warn};
 
 /// Maximum number of syncs to measure.

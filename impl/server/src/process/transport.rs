@@ -10,15 +10,16 @@ use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, UdpSocket};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex, RwLock};
-use raftlab_core::{Body, Message, NodeId, Span, Time};
+use raftlab_core::{Message, NodeId, Span, Time};
 use raftlab_node::chaos::Delivery;
 use raftlab_node::peers::{Address, HostPort, Peers};
 use raftlab_node::queue::Queue;
 use raftlab_node::traffic::Kind;
-use raftlab_node::wire::{Codec, DATAGRAM_BYTES_MAX, Dropped, InFlight, Received, VERSION, coalesce};
+use raftlab_node::wire::{Codec, DATAGRAM_BYTES_MAX, Dropped, Pieces, Received, VERSION, split};
 use raftlab_units::micros;
 use tracing::{info, warn};
 
@@ -35,6 +36,10 @@ pub struct Port {
     pub socket: UdpSocket,
     pub shared: Arc<Shared>,
     codec: Codec,
+    /// Size of the largest packet, in bytes.
+    mtu: u16,
+    /// True once a message seems to have been lost. From then on, long datagrams are sent in [`Pieces`].
+    is_lossy: AtomicBool,
     pub known: KnownPeers,
     /// Destination of the datagrams for each server: its known address, resolved. Locked after `known`.
     routes: RwLock<BTreeMap<NodeId, SocketAddr>>,
@@ -42,15 +47,6 @@ pub struct Port {
     delayed: Mutex<Queue<Datagram>>,
     /// Wakes up the thread that delivers them.
     delayed_changed: Condvar,
-}
-
-/// Sender of the core thread's messages.
-#[derive(Debug)]
-pub struct Transport {
-    pub port: Arc<Port>,
-    datagram: Vec<u8>,
-    /// Messages with log entries that are not acknowledged yet, by follower.
-    in_flight: BTreeMap<NodeId, InFlight>,
 }
 
 /// Delayed datagram.
@@ -64,9 +60,9 @@ enum Datagram {
 
 impl Port {
     /// Returns a port that uses this socket and knows no other server yet.
-    pub fn new(socket: UdpSocket, codec: Codec, shared: Arc<Shared>) -> Port {
-        let (known, routes, delayed, delayed_changed) = Default::default();
-        Port { socket, shared, codec, known, routes, delayed, delayed_changed }
+    pub fn new(socket: UdpSocket, codec: Codec, mtu: u16, shared: Arc<Shared>) -> Port {
+        let (is_lossy, known, routes, delayed, delayed_changed) = Default::default();
+        Port { socket, shared, codec, mtu, is_lossy, known, routes, delayed, delayed_changed }
     }
 
     /// Adds or replaces the addresses of other servers, and greets each server whose address is new. A server
@@ -111,7 +107,15 @@ impl Port {
             |held: &Datagram| matches!(held, Datagram::Out(receiver, ..) if *receiver == Some(to));
         let taken = self.delayed.lock().take(Time(0), place, is_wanted);
         let Some(Datagram::Out(_, address, bytes)) = taken else { return false };
-        is_dropped || self.socket.send_to(&bytes, address).is_ok()
+        is_dropped || self.send_bytes(&bytes, address).is_ok()
+    }
+
+    /// Greets those of the `members` that should hear from this server now.
+    pub fn greet_if_due(&self, members: impl Iterator<Item = NodeId>) {
+        let due = self.shared.amnesia().greetings(members, Time(self.shared.micros()));
+        for peer in due {
+            self.greet(peer);
+        }
     }
 
     /// Sends `server` a datagram without a message, to announce this server's incarnation (it grows with each start).
@@ -120,8 +124,8 @@ impl Port {
     }
 
     /// Sends a message, or a greeting if there is none. `datagram` is a buffer that can be reused.
-    fn send(&self, to: NodeId, message: Option<Message>, datagram: &mut Vec<u8>) {
-        let kind = message.as_ref().map(|message| Kind::of(&message.body));
+    pub fn send(&self, to: NodeId, message: Option<&Message>, datagram: &mut Vec<u8>) {
+        let kind = message.map(|message| Kind::of(&message.body));
         let address = self.routes.read().get(&to).copied();
         let now = self.shared.micros();
         let claims = self.shared.amnesia().send(to, Time(now));
@@ -137,7 +141,7 @@ impl Port {
     fn send_through_link(&self, to: NodeId, address: SocketAddr, kind: Option<Kind>, datagram: &[u8]) {
         match self.shared.links.delivery(to, true, &self.shared.fired) {
             // A datagram that the system cannot send is lost.
-            Delivery::Immediate => match self.socket.send_to(datagram, address) {
+            Delivery::Immediate => match self.send_bytes(datagram, address) {
                 Ok(bytes) => self.shared.traffic.sent(kind, bytes),
                 Err(_) => self.shared.traffic.unsent(),
             },
@@ -148,6 +152,14 @@ impl Port {
                 }
                 self.hold_back(&Datagram::Out(kind.map(|_| to), address, datagram.to_vec()), delays);
             }
+        }
+    }
+
+    /// Hands a datagram to the system, and returns the number of bytes sent.
+    fn send_bytes(&self, datagram: &[u8], address: SocketAddr) -> io::Result<usize> {
+        match split(datagram, self.mtu).filter(|_| self.is_lossy.load(Ordering::Relaxed)) {
+            Some(pieces) => pieces.map(|piece| self.socket.send_to(&piece, address)).sum(),
+            None => self.socket.send_to(datagram, address),
         }
     }
 
@@ -172,7 +184,7 @@ impl Port {
             // Accepting a datagram may send a greeting, which may be held back.
             drop(delayed);
             match datagram {
-                Datagram::Out(_, address, bytes) => _ = self.socket.send_to(&bytes, address),
+                Datagram::Out(_, address, bytes) => _ = self.send_bytes(&bytes, address),
                 Datagram::In(received, bytes) => self.deliver(core, self.accept(*received, bytes)),
             }
         }
@@ -233,6 +245,9 @@ impl Port {
             self.greet(from);
             return None;
         }
+        if message.as_ref().is_some_and(|message| Kind::of(&message.body) == Kind::AppendRejected) {
+            self.is_lossy.store(true, Ordering::Relaxed);
+        }
         // Only now is the datagram known to be fresh. A replay from an earlier cluster must not stop this server.
         let checked =
             self.shared.amnesia().receive((from, incarnation), header.claims, Time(self.shared.micros()));
@@ -285,65 +300,18 @@ impl Port {
     }
 }
 
-impl Transport {
-    /// Returns a transport that sends through this port.
-    pub fn new(port: Arc<Port>) -> Transport {
-        Transport { port, datagram: Vec::new(), in_flight: BTreeMap::new() }
-    }
-
-    /// Sends all messages, and empties the list. Messages that cannot be sent are lost.
-    pub fn send(&mut self, messages: &mut Vec<(NodeId, Message)>) {
-        if messages.is_empty() {
-            return;
-        }
-        coalesce(messages);
-        for (to, message) in messages.drain(..) {
-            if !self.must_wait(to, &message.body) {
-                self.port.send(to, Some(message), &mut self.datagram);
-            }
-        }
-    }
-
-    /// Greets those of the `members` that should hear from this server now.
-    pub fn greet(&self, members: impl Iterator<Item = NodeId>) {
-        let due = self.port.shared.amnesia().greetings(members, Time(self.port.shared.micros()));
-        for peer in due {
-            self.port.greet(peer);
-        }
-    }
-
-    /// Records a message from another server. If it acknowledges log entries, more entries can be sent to that server.
-    pub fn note_received(&mut self, from: NodeId, body: &Body) {
-        if let (Body::AppendReply { .. }, Some(own)) = (body, self.in_flight.get_mut(&from)) {
-            own.acknowledge();
-        }
-    }
-
-    /// Returns whether a message must be dropped, because too many messages with log entries are in flight to that
-    /// follower.
-    ///
-    /// A leader sends all entries that are not acknowledged, so with many messages in flight it would send most
-    /// entries again and again. A message that is dropped here counts as lost. The next acknowledgement makes the
-    /// leader send all the rest in one message.
-    fn must_wait(&mut self, to: NodeId, body: &Body) -> bool {
-        if !matches!(body, Body::AppendEntries { entries, .. } if !entries.is_empty()) {
-            return false;
-        }
-        !self.in_flight.entry(to).or_default().start_another(self.port.shared.micros())
-    }
-}
-
 /// Receiver of datagrams.
 #[derive(Debug)]
 pub struct Listener {
     pub port: Arc<Port>,
     bytes: Vec<u8>,
+    pieces: Pieces,
 }
 
 impl Listener {
     /// Returns a receiver for this port.
     pub fn new(port: Arc<Port>) -> Listener {
-        Listener { port, bytes: vec![0; DATAGRAM_BYTES_MAX] }
+        Listener { port, bytes: vec![0; DATAGRAM_BYTES_MAX], pieces: Pieces::default() }
     }
 
     /// Hands received messages to the core thread until the process ends.
@@ -365,6 +333,6 @@ impl Listener {
     /// Returns the system's error if no datagram has arrived.
     pub fn next(&mut self) -> io::Result<Option<Input>> {
         let (len, source) = self.port.socket.recv_from(&mut self.bytes)?;
-        Ok(self.port.read(&self.bytes[..len], source))
+        Ok(self.pieces.add(&self.bytes[..len]).and_then(|datagram| self.port.read(&datagram, source)))
     }
 }

@@ -9,8 +9,8 @@ use clap::error::ErrorKind;
 use clap::{Arg, ArgMatches, Args, Command, CommandFactory, FromArgMatches, Parser, ValueEnum};
 use raftlab_core::{Config, NodeId, Voters};
 use raftlab_node::peers::{Address, HostPort, Peers, server_name};
-use raftlab_node::protocol::{FLAGS, MAX_ENTRIES, Protocol};
-use raftlab_node::wire::{Key, Limits};
+use raftlab_node::protocol::{FLAGS, Protocol};
+use raftlab_node::wire::{Key, cluster_id};
 use raftlab_units::Failure;
 use tracing_subscriber::filter::Targets;
 
@@ -175,9 +175,7 @@ impl Flags {
         // Take the seed for election timeouts from the operating system, so that it differs at each start.
         let settings =
             self.raft.0.settings(RandomState::new().hash_one(())).map_err(|error| usage(&error))?;
-        let limits = Limits::default();
         let config = self.initial_config()?.with(self.raft.0.features());
-        let config = config.with_max_chunk(limits.chunk_bytes_max()).map_err(|error| usage(&error))?;
         let cluster = cluster_id(&self.initial_cluster_token);
         let key_file = self.cluster_key_file.clone().or_else(|| Key::default_file(cluster));
         let no_home = "there is no home directory for the cluster's key file: set --cluster-key-file";
@@ -191,7 +189,7 @@ impl Flags {
             data_dir: self.data_dir.clone(),
             wal_dir: self.wal_dir.clone(),
             key_file: key_file.ok_or_else(|| Failure::usage(no_home))?,
-            limits,
+            mtu: self.raft.0.mtu,
             settings,
             is_synced: self.fsync == Fsync::Always,
             chaos: self.chaos,
@@ -258,7 +256,7 @@ impl Flags {
     fn initial_config(&self) -> Result<Config, Failure> {
         let (name, cluster) = (self.name, &self.initial_cluster);
         let config = match self.initial_cluster_state {
-            ClusterState::Existing => Config::joining(name, MAX_ENTRIES),
+            ClusterState::Existing => Ok(Config::joining(name)),
             ClusterState::New if cluster.get(name).is_none() => {
                 return Err(Failure::usage(format!(
                     "--name {name} is not in --initial-cluster {cluster}: add {name}={}, or set \
@@ -266,7 +264,7 @@ impl Flags {
                     self.advertised_peer().map_or("HOST:PORT".into(), |peer| peer.to_string())
                 )));
             }
-            ClusterState::New => Config::new(name, Voters::new(cluster.names()), MAX_ENTRIES),
+            ClusterState::New => Config::new(name, Voters::new(cluster.names())),
         };
         config.map_err(|error| Failure::usage(error.to_string()))
     }
@@ -296,12 +294,6 @@ impl FromArgMatches for RaftFlags {
         let set = given.try_for_each(|(name, value)| self.0.set(name, value));
         set.map_err(|message| clap::Error::raw(ErrorKind::InvalidValue, message))
     }
-}
-
-/// Returns the ID of the cluster with this token.
-pub fn cluster_id(token: &str) -> u128 {
-    let hash = *blake3::hash(token.as_bytes()).as_bytes();
-    u128::from_le_bytes(std::array::from_fn(|at| hash[at]))
 }
 
 /// Returns the default number of HTTP threads. More would only compete with the core thread for processors.

@@ -10,7 +10,7 @@ macro_rules! source {
 }
 
 /// Files of the core in which rules are upheld.
-const SOURCES: [(&str, &str); 8] = [
+const SOURCES: [(&str, &str); 12] = [
     source!("election.rs"),
     source!("reconfigure.rs"),
     source!("replication.rs"),
@@ -19,6 +19,10 @@ const SOURCES: [(&str, &str); 8] = [
     source!("lease.rs"),
     source!("snapshot.rs"),
     source!("raft.rs"),
+    source!("flow.rs"),
+    source!("transfer.rs"),
+    source!("driver.rs"),
+    source!("driver/compaction.rs"),
 ];
 
 /// Code that upholds a rule.

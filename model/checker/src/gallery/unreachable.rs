@@ -81,7 +81,6 @@ pub const UNREACHABLE: &[(&str, &str)] = &[
          so no other timer can fire during it.",
     ),
     ("heartbeat-false-log-reversion", "Affects liveness only, through a false alarm."),
-    ("inflight-window-never-freed", "Affects liveness only, and the model does not pipeline entries."),
     (
         "commit-not-recomputed-after-shrink",
         "A leader recomputes commitIndex whenever its own disk has finished a write, and the entry with the smaller configuration \

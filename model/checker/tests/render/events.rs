@@ -102,7 +102,10 @@ fn reasons_name_the_section_that_a_disabled_rule_violates() {
     ] {
         let reasons = recorded(rule).events.into_iter().flat_map(|event| event.because);
         let against: Vec<_> = reasons.filter(|why| why.contains("against")).collect();
-        assert!(against.len() == 1 && against[0].ends_with(section), "{rule}: {against:?}");
+        assert!(
+            !against.is_empty() && against.iter().all(|why| why.ends_with(section)),
+            "{rule}: {against:?}"
+        );
     }
 }
 

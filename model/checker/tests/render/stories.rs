@@ -80,7 +80,7 @@ pub fn long() -> Execution {
 /// Returns an execution with a slow disk: writes that are not synced yet, and a crash that loses them.
 pub fn buffered() -> Execution {
     execute(
-        "3 servers · terms <= 1 · proposals <= 2 · crashes <= 1 · entries per message <= 3 · buffered disk",
+        "3 servers · terms <= 1 · proposals <= 2 · retries <= 2 · crashes <= 1 · entries per message <= 3 · buffered disk",
         &[
             "timeout n1",
             "sync n1",
@@ -88,8 +88,10 @@ pub fn buffered() -> Execution {
             "sync n2",
             "deliver n2@1 → n1 VoteReply granted",
             "propose n1",
+            "retry n1",
             "sync n1",
             "propose n1",
+            "retry n1",
             "deliver n1@1 → n2 AppendEntries prev=0@0 [1@1 2@1=a1]…",
             "crash n2 keeping 0 of 1 writes",
             "deliver n1@1 → n2 AppendEntries prev=0@0 [1@1 2@1=a1 3@1=a2]…",

@@ -16,15 +16,16 @@ pub fn snapshots_match(servers: &[Observed]) -> CheckResult {
         for snapshot in [server.raft.snapshot(), server.disk.snapshot.as_ref()].into_iter().flatten() {
             let end = usize::try_from(snapshot.last.index.0).unwrap_or(usize::MAX);
             let covered = applied.get(..end).unwrap_or_default();
-            let is_state = encode(covered) == *snapshot.state
+            let is_state = encode(covered) == *snapshot.reference
+                && snapshot.length == snapshot.reference.len() as u64
                 && covered.last().is_some_and(|last| last.id == snapshot.last);
-            let changes = memberships(&snapshot.state);
+            let changes = memberships(&snapshot.reference);
             let in_force = changes.last().map_or(&initial_voters, |members| &**members);
             if !is_state || *snapshot.membership != *in_force {
                 return Err(format!(
                     "{} has a snapshot {snapshot} of {:?}, but the state machines applied {applied:?}",
                     server.id(),
-                    decode(&snapshot.state)
+                    decode(&snapshot.reference)
                 ));
             }
         }

@@ -6,8 +6,9 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use raftlab_core::{
-    Answer, AppendResult, Body, Change, Effects, Entry, Index, Input, LeaseState, LogId, Membership, Message,
-    NodeId, Payload, Raft, ReadAt, ReadId, Refusal, Role, Round, Span, Standing, Term, Time, Timer, Voters,
+    Answer, AppendResult, Body, Change, Chunk, Effects, Entry, Flow, Index, Input, LeaseState, LogId,
+    Membership, Message, NodeId, Payload, Progress, Raft, ReadAt, ReadId, Refusal, Role, Round, Span,
+    Standing, Stored, Term, Time, Timer, Voters,
 };
 use raftlab_explorer::{catch_panic, panic_message};
 
@@ -27,7 +28,7 @@ pub struct CoreStep<'a> {
     /// Effects of the step.
     pub effects: &'a Effects,
     /// All messages of the step, including those that wait for the disk.
-    sent: Vec<(NodeId, Message)>,
+    pub(super) sent: Vec<(NodeId, Message)>,
 }
 
 impl<'a> CoreStep<'a> {
@@ -69,11 +70,11 @@ pub fn timers_are_started(step: &CoreStep) -> CheckResult {
         return Err(format!("{} runs its leader-contact timer, but no feature or lease needs it", step.raft));
     }
     let still_runs = |timer: &Timer| {
-        step.before.is_some_and(|before| before.timers().contains(timer))
+        step.before.is_some_and(|before| before.runs(*timer))
             && !matches!(step.input, Some(Input::Timeout(fired)) if fired == timer)
     };
-    let is_started = |timer: &&Timer| still_runs(timer) || step.effects.restart.contains(timer);
-    let forgotten = step.raft.timers().iter().find(|timer| !is_started(timer));
+    let is_started = |timer: &Timer| still_runs(timer) || step.effects.restart.contains(timer);
+    let forgotten = step.raft.timers().find(|timer| !is_started(timer));
     forgotten.map_or(Ok(()), |timer| {
         Err(format!("{} needs its timer {timer:?}, but has not started it", step.raft.id()))
     })
@@ -103,17 +104,21 @@ pub fn acknowledgements_are_current(step: &CoreStep) -> CheckResult {
         Body::AppendReply { answer: AppendResult::Rejected { prev, .. }, .. } => {
             before.match_index < prev && prev < before.next_index
         }
-        Body::SnapshotReply { last, held } => {
-            last == raft.log().base() && before.next_index <= last.index && held != before.snapshot_bytes
+        Body::SnapshotReply { last, held, refused } => {
+            last == raft.log().base()
+                && matches!(before.flow, Flow::Snapshot { held: known, sent }
+                    if refused.map_or(held > known, |offset| (known..=sent).contains(&offset)))
         }
         _ => false,
     };
     let repeats = |(to, sent): &(NodeId, Message)| match &sent.body {
         Body::AppendEntries { entries, .. } => to == from && !entries.is_empty(),
-        Body::InstallSnapshot { .. } => to == from,
         _ => false,
     };
-    if is_current && !is_new && (now != before || step.sent.iter().any(repeats)) {
+    let sends = step.sent.iter().any(repeats) || !step.effects.chunks_to_send.is_empty();
+    // A reply may confirm a round of heartbeats. The next round then carries commitIndex.
+    let is_changed = Progress { lacks_commit: before.lacks_commit, ..now } != before;
+    if is_current && !is_new && (is_changed || sends) {
         return Err(format!("{raft} does not ignore the outdated {message} of {from}"));
     }
     Ok(())
@@ -135,7 +140,8 @@ fn replies_to_requests(step: &CoreStep) -> CheckResult {
     let (Some(before), Some(Input::Receive { from, message })) = (step.before, step.input) else {
         return Ok(());
     };
-    let has_replied = step.sent.iter().any(|(to, _)| to == from);
+    let has_replied =
+        step.sent.iter().any(|(to, reply)| to == from && !matches!(reply.body, Body::Removed { .. }));
     let is_unchanged = step.raft == before;
     let features = before.config().features();
     let protects_leader = match before.role() {
@@ -177,7 +183,7 @@ fn keeps_promises(step: &CoreStep) -> CheckResult {
         }
     }
     let configured = raft.config().lease().map_or(Span(0), |lease| lease.promise);
-    let was_waiting = before.timers().contains(&Timer::LeaderContact);
+    let was_waiting = before.runs(Timer::LeaderContact);
     if was_waiting && waits && raft.promise() > configured {
         return Err(format!("{raft} renews a lease promise from before its restart instead of ending it"));
     }
@@ -209,14 +215,14 @@ fn is_request(body: &Body) -> bool {
 /// does not. Also checks that nothing but a request is answered: otherwise two servers could answer each other without
 /// end.
 fn replies_truly(step: &CoreStep) -> CheckResult {
-    let Some(Input::Receive { message, .. }) = step.input.filter(|_| !step.sent.is_empty()) else {
-        return Ok(());
-    };
-    let sent: Vec<LogId> = match &message.body {
-        Body::AppendEntries { prev, entries, .. } => {
+    let Some(input) = step.input.filter(|_| !step.sent.is_empty()) else { return Ok(()) };
+    let body = if let Input::Receive { message, .. } = input { Some(&message.body) } else { None };
+    let sent: Vec<LogId> = match (input, body) {
+        (_, Some(Body::AppendEntries { prev, entries, .. })) => {
             entries.iter().map(|entry| entry.id).chain([*prev]).collect()
         }
-        Body::InstallSnapshot { last, .. } => vec![*last],
+        (_, Some(Body::InstallSnapshot(chunk))) => vec![chunk.last],
+        (Input::Stored(Stored::Whole(snapshot)), _) => vec![snapshot.last],
         _ => Vec::new(),
     };
     let log = step.raft.log();
@@ -226,7 +232,7 @@ fn replies_truly(step: &CoreStep) -> CheckResult {
     let has = |id: &LogId| id.index < log.base().index || known.contains(id);
     let prev = sent.last().copied().unwrap_or_default();
     let may_match = |id: &&LogId| id.index <= prev.index && id.term <= prev.term;
-    for (_, reply) in &step.sent {
+    for (to, reply) in &step.sent {
         let is_true = match reply.body {
             Body::AppendReply { answer: AppendResult::Accepted { matched }, .. } => {
                 sent.iter().any(|id| id.index == matched)
@@ -235,11 +241,21 @@ fn replies_truly(step: &CoreStep) -> CheckResult {
             Body::AppendReply { answer: AppendResult::Rejected { hint, .. }, .. } => {
                 !has(&prev) && known.iter().rfind(may_match) == Some(&hint)
             }
-            Body::NewerTerm => is_request(&message.body),
+            Body::SnapshotReply { last, held, .. } => {
+                let incoming = step.raft.incoming().filter(|incoming| incoming.last == last);
+                held <= incoming.map_or(0, |incoming| incoming.received)
+            }
+            Body::Removed { at } => {
+                has(&at)
+                    && at.index <= step.raft.commit()
+                    && step.raft.membership().standing(*to) == Standing::NonMember
+            }
+            Body::NewerTerm => body.is_some_and(is_request),
             _ => true,
         };
         if !is_true {
-            return Err(format!("{} answers {message} with the incorrect {reply}", step.raft));
+            let cause = body.map_or_else(|| format!("{input:?}"), ToString::to_string);
+            return Err(format!("{} answers {cause} with the incorrect {reply}", step.raft));
         }
     }
     Ok(())
@@ -288,12 +304,14 @@ fn impossible(raft: &Raft) -> Vec<Body> {
         Body::AppendEntries { prev, entries, commit: Index(0), round: Round::default() }
     };
     let voters = Arc::new(Membership::of(Voters::new([NodeId(1)])));
-    let chunk = |last, offset, length, bytes| Body::InstallSnapshot {
-        last,
-        membership: Arc::clone(&voters),
-        offset,
-        length,
-        data: vec![0; bytes].into(),
+    let chunk = |last, offset, length, bytes| {
+        Body::InstallSnapshot(Chunk {
+            last,
+            membership: Arc::clone(&voters),
+            offset,
+            length,
+            data: vec![0; bytes].into(),
+        })
     };
     let next = LogId::new(term, end);
     let mut all = vec![
@@ -305,14 +323,15 @@ fn impossible(raft: &Raft) -> Vec<Body> {
         chunk(LogId::new(later, end), 0, 1, 1),
         chunk(LogId::new(term, Index(u64::MAX)), 0, 1, 1),
         chunk(next, 0, 1, 2),
-        chunk(next, 0, 1, 0),
-        Body::InstallSnapshot {
+        chunk(next, 2, 1, 0),
+        chunk(next, 0, u64::MAX, 1),
+        Body::InstallSnapshot(Chunk {
             last: next,
             membership: Membership::default().into(),
             offset: 0,
             length: 1,
             data: [0].into(),
-        },
+        }),
     ];
     // The last committed entry, but with the current term in place of an earlier one.
     let committed = LogId::new(term, raft.commit());
@@ -334,7 +353,23 @@ fn impossible(raft: &Raft) -> Vec<Body> {
 pub fn requests_are_answered(step: &CoreStep) -> CheckResult {
     answers_truly(step)?;
     keeps_reads(step)?;
+    records_stored_chunks(step)?;
     compacts_only_committed(step.raft)
+}
+
+/// Checks that a follower loses no answer of its host to the chunks that it is receiving. The host answers only once, and
+/// the leader waits for that answer.
+fn records_stored_chunks(step: &CoreStep) -> CheckResult {
+    let (raft, Some(Input::Stored(stored))) = (step.raft, step.input) else { return Ok(()) };
+    let Some(incoming) = raft.incoming() else { return Ok(()) };
+    let is_lost = match stored {
+        Stored::Part(last, held) => {
+            *last == incoming.last && *held == incoming.received && incoming.stored < *held
+        }
+        Stored::Whole(snapshot) => snapshot.last == incoming.last && snapshot.length == incoming.received,
+        Stored::Failed(last) => *last == incoming.last,
+    };
+    if is_lost { Err(format!("{raft} ignores {stored:?}")) } else { Ok(()) }
 }
 
 /// Checks that the host can compact neither an uncommitted entry, nor one that is compacted already.
@@ -349,7 +384,9 @@ fn answers_truly(step: &CoreStep) -> CheckResult {
     let payload = |index| raft.log().get(index).map(|entry| &entry.payload);
     let Some(input) = step.input else { return Ok(()) };
     let is_true = match (input, answer) {
-        (Input::Receive { .. } | Input::Timeout(_) | Input::Persisted(_), answer) => answer.is_none(),
+        (Input::Receive { .. } | Input::Timeout(_) | Input::Stored(_) | Input::Persisted(_), answer) => {
+            answer.is_none()
+        }
         (Input::Compact { through, .. }, Some(Answer::Compacted(last))) => {
             last.index == *through && last == raft.log().base()
         }
@@ -361,7 +398,9 @@ fn answers_truly(step: &CoreStep) -> CheckResult {
         (_, Some(Answer::Transferring { to })) => {
             // A leader may step down as soon as it has sent TimeoutNow to its successor.
             let has_told = step.sent.iter().any(|(_, sent)| sent.body == Body::TimeoutNow);
-            (has_told || raft.timers().contains(&Timer::Transfer)) && is_other_voter(raft, to)
+            let is_as_asked = !matches!(input, Input::Transfer(asked) if *asked != to);
+            let target = if let Role::Leader { transfer, .. } = raft.role() { *transfer } else { None };
+            (has_told || target == Some(to)) && is_other_voter(raft, to) && is_as_asked
         }
         (Input::Propose(command), Some(Answer::Proposed(id))) => {
             raft.log().contains(id)
@@ -371,7 +410,12 @@ fn answers_truly(step: &CoreStep) -> CheckResult {
             raft.log().contains(id)
                 && matches!(payload(id.index), Some(Payload::Membership(to)) if is_next(raft, to) && is_ready(raft, to))
         }
-        (Input::Transfer(_), Some(Answer::NotAnotherVoter(to))) => !is_other_voter(raft, to),
+        (Input::Transfer(asked), Some(Answer::NotAVoter(to))) => {
+            *asked == to && to != raft.id() && !is_other_voter(raft, to)
+        }
+        (Input::Transfer(to), Some(Answer::StaysLeader)) => {
+            *to == raft.id() && raft.is_leader() && !raft.runs(Timer::Transfer)
+        }
         (Input::Reconfigure(_), Some(Answer::Refused(refusal))) => is_true_refusal(raft, refusal),
         (Input::Read(_), Some(Answer::Reading))
         | (Input::Compact { .. }, Some(Answer::NotCompacted { .. })) => true,

@@ -25,14 +25,11 @@
 //! Success after some hundred ticks, from *every* state within the bounds, is strong evidence for liveness, but not a
 //! proof. All output therefore calls it "bounded liveness".
 
-use std::collections::VecDeque;
-use std::convert::Infallible;
+mod run;
 
-use raftlab_core::{
-    Command, DiskQueue, Effects, Input, LeaseState, Message, NodeId, Outbox, Raft, ReadId, Role, Standing,
-    Term, Time, Timer,
-};
+use raftlab_core::{Command, Input, LeaseState, NodeId, Raft, ReadId, Standing, Time, Timer};
 
+use self::run::Run;
 use super::membership::Electable;
 use super::{Check, CheckResult, Property, unanswered};
 use crate::server::Server;
@@ -52,8 +49,12 @@ pub struct Schedule {
 pub struct Phase {
     /// Returns whether messages from the first server to the second are lost.
     pub is_cut: fn(NodeId, NodeId) -> bool,
+    /// Returns whether messages from the first server to the second take up to a heartbeat interval.
+    pub is_slow: fn(NodeId, NodeId) -> bool,
     /// Returns whether a server's disk is stalled.
     pub is_stalled: fn(NodeId) -> bool,
+    /// Whether leaders send heartbeats. A short phase without them shows that the cluster need not wait for the next one.
+    pub has_heartbeats: bool,
     /// Whether a client keeps proposing commands to every leader.
     pub proposes: bool,
     /// Returns the input that every leader gets at the start of the phase. The messages that it causes are subject to
@@ -63,20 +64,14 @@ pub struct Phase {
     pub ticks: u64,
 }
 
+/// Duration of the commit timer, in ticks.
+const COMMIT: u64 = 1;
 /// Interval of heartbeats and retries, in ticks.
 const HEARTBEAT: u64 = 4;
 /// Minimum election timeout, in ticks.
 const ELECTION: u64 = 10;
-/// Number of different election timeouts.
-const ELECTION_TIMEOUTS: u64 = 7;
 /// Interval of proposals, in ticks. The first one comes 3 ticks after the start of a phase.
 const PROPOSAL: u64 = 10;
-/// Number of timers per server.
-const TIMERS: usize = Timer::ALL.len();
-/// Deadline of a timer that is not running.
-const NEVER: u64 = u64::MAX;
-/// Number of deliveries within one tick after which the schedule reports an endless exchange of messages.
-const DELIVERIES_MAX: u32 = 10_000;
 
 impl Schedule {
     /// Runs the schedule from these servers and checks the result.
@@ -101,217 +96,9 @@ impl Schedule {
             if let Err(why) = run.run_phase(phase) {
                 return Err((why, run.timeline));
             }
-            ends.push(run.rafts.clone());
+            ends.push(run.rafts().cloned().collect());
         }
         (self.goal)(&ends).map_err(|why| (why, run.timeline))
-    }
-}
-
-/// A schedule in progress.
-#[derive(Clone)]
-struct Run {
-    rafts: Vec<Raft>,
-    /// Batch that each server's disk is writing. Only a stalled disk does not finish at once.
-    writing: Vec<Option<Effects>>,
-    queues: Vec<DiskQueue>,
-    in_flight: VecDeque<(NodeId, NodeId, Message)>,
-    /// Deadline of each timer of each server, in ticks, or [`NEVER`].
-    deadlines: Vec<[u64; TIMERS]>,
-    now: u64,
-    /// Changes of roles and terms, with their times, for the explanation.
-    timeline: Vec<String>,
-}
-
-impl Run {
-    fn of(servers: &[&Server]) -> Run {
-        let mut run = Run {
-            rafts: servers.iter().map(|server| server.raft.clone()).collect(),
-            writing: servers.iter().map(|server| server.writing.clone()).collect(),
-            queues: servers.iter().map(|server| server.queue.clone()).collect(),
-            in_flight: VecDeque::new(),
-            deadlines: vec![[NEVER; TIMERS]; servers.len()],
-            now: servers.iter().map(|server| u64::from(server.clock.now)).max().unwrap_or_default(),
-            timeline: Vec::new(),
-        };
-        (0..run.rafts.len()).for_each(|at| run.update_deadlines(at, run.rafts[at].timers()));
-        run
-    }
-
-    fn run_phase(&mut self, phase: &Phase) -> CheckResult {
-        let (end, mut proposal) = (self.now + phase.ticks, self.now + 3);
-        for at in 0..self.rafts.len() {
-            self.write(at, phase);
-        }
-        if let Some(request) = phase.request {
-            self.deliver_all(phase)?;
-            self.ask_leaders(request, phase)?;
-        }
-        let mut cycles = CycleDetector::default();
-        loop {
-            self.deliver_all(phase)?;
-            if let Some(past) = cycles.find(self).filter(|_| !phase.proposes) {
-                self.skip_repetitions(past, end);
-            }
-            let Some((due, at, timer)) = self.earliest().filter(|(due, ..)| *due <= end) else { break };
-            while phase.proposes && proposal <= due {
-                (self.now, proposal) = (proposal, proposal + PROPOSAL);
-                self.ask_leaders(propose, phase)?;
-            }
-            self.now = due;
-            // A proposal may have restarted the timer.
-            if self.deadlines[at][timer as usize] == due {
-                self.deadlines[at][timer as usize] = NEVER;
-                self.step(self.rafts[at].id(), Input::Timeout(timer), phase);
-            }
-        }
-        self.now = end;
-        Ok(())
-    }
-
-    /// Skips as many whole repetitions of what happened since `earlier` as fit into the phase.
-    fn skip_repetitions(&mut self, earlier: &Run, end: u64) {
-        let every = self.now - earlier.now;
-        let by = end.saturating_sub(self.now) / every * every;
-        self.now += by;
-        self.deadlines.iter_mut().flatten().for_each(|due| *due = due.saturating_add(by));
-        if by > 0 && self.timeline.len() > earlier.timeline.len() {
-            self.timeline.push(format!("the same every {every} ticks, until {}", self.now));
-        }
-    }
-
-    /// Returns whether the cluster is as it was in `earlier`, with the same time left until each deadline. The absolute
-    /// time does not matter: no rule that liveness properties depend on reads the clock.
-    fn equals(&self, earlier: &Run) -> bool {
-        let left = |run: &Run, due: u64| if due == NEVER { NEVER } else { due - run.now };
-        let mut deadlines = self.deadlines.iter().flatten().zip(earlier.deadlines.iter().flatten());
-        deadlines.all(|(due, was)| left(self, *due) == left(earlier, *was))
-            && self.rafts == earlier.rafts
-            && self.writing == earlier.writing
-            && self.queues == earlier.queues
-    }
-
-    /// Sends a request to every leader, and delivers all messages that result.
-    fn ask_leaders(&mut self, request: fn(&Raft) -> Input, phase: &Phase) -> CheckResult {
-        let leaders = self.rafts.iter().filter(|raft| raft.is_leader());
-        let requests: Vec<_> = leaders.map(|leader| (leader.id(), request(leader))).collect();
-        for (id, request) in requests {
-            self.step(id, request, phase);
-        }
-        self.deliver_all(phase)
-    }
-
-    fn deliver_all(&mut self, phase: &Phase) -> CheckResult {
-        let mut left = DELIVERIES_MAX;
-        while let Some((from, to, message)) = self.in_flight.pop_front() {
-            if (phase.is_cut)(from, to) {
-                continue;
-            }
-            left = left.checked_sub(1).ok_or("the servers exchange messages without end")?;
-            self.step(to, Input::Receive { from, message }, phase);
-        }
-        Ok(())
-    }
-
-    fn step(&mut self, id: NodeId, input: Input, phase: &Phase) {
-        let Some(at) = self.rafts.iter().position(|raft| raft.id() == id) else { return };
-        let was = term_and_role(&self.rafts[at]);
-        let mut effects = self.rafts[at].step(Time(self.now), input);
-        let is = term_and_role(&self.rafts[at]);
-        if was != is {
-            self.timeline.push(format!("{} {id} {} {}", self.now, is.1, is.0));
-        }
-        self.update_deadlines(at, &effects.restart);
-        let early = effects.take_at_once();
-        self.in_flight.extend(early.into_iter().map(|(to, message)| (id, to, message)));
-        let outbox = self.queues[at].release_or_keep(effects);
-        self.release(at, outbox, phase);
-        self.write(at, phase);
-    }
-
-    /// Finishes all writes of a server, unless its disk is stalled.
-    fn write(&mut self, at: usize, phase: &Phase) {
-        while let Some(batch) = self.writing[at].take().or_else(|| self.queues[at].next_batch()) {
-            if (phase.is_stalled)(self.rafts[at].id()) && !batch.writes().is_empty() {
-                self.writing[at] = Some(batch);
-                return;
-            }
-            self.queues[at].finish();
-            let Ok(outbox) = batch.persist(|_| Ok::<(), Infallible>(()));
-            self.release(at, outbox, phase);
-        }
-    }
-
-    fn release(&mut self, at: usize, outbox: Outbox, phase: &Phase) {
-        let id = self.rafts[at].id();
-        self.in_flight.extend(outbox.messages.into_iter().map(|(to, message)| (id, to, message)));
-        if let Some(persisted) = outbox.persisted {
-            self.step(id, Input::Persisted(persisted), phase);
-        }
-    }
-
-    /// Updates the deadlines of a server: starts the timers in `restart`, and drops timers that stopped.
-    fn update_deadlines(&mut self, at: usize, restart: &[Timer]) {
-        let raft = &self.rafts[at];
-        let running = raft.timers();
-        for timer in Timer::ALL {
-            let deadline = &mut self.deadlines[at][timer as usize];
-            if !running.contains(&timer) {
-                *deadline = NEVER;
-            } else if restart.contains(&timer) {
-                *deadline = self.now + duration(raft, timer);
-            }
-        }
-    }
-
-    /// Returns the earliest deadline, with the position of its server and its timer. `None` if no timer is running.
-    fn earliest(&self) -> Option<(u64, usize, Timer)> {
-        let deadlines = self.deadlines.as_flattened();
-        let due = deadlines.iter().copied().min().filter(|due| *due != NEVER)?;
-        let place = deadlines.iter().position(|deadline| *deadline == due)?;
-        Some((due, place / TIMERS, Timer::ALL[place % TIMERS]))
-    }
-}
-
-/// Detects that a run repeats itself, with Brent's algorithm (1980): compares each moment with one earlier moment,
-/// which is replaced after 1, 2, 4, 8 … steps.
-#[derive(Default)]
-struct CycleDetector {
-    past: Option<Run>,
-    steps: u32,
-}
-
-impl CycleDetector {
-    /// Returns the earlier moment that equals the current one, if there is one.
-    fn find(&mut self, run: &Run) -> Option<&Run> {
-        self.steps += 1;
-        if self.past.as_ref().is_some_and(|past| run.now > past.now && run.equals(past)) {
-            return self.past.as_ref();
-        }
-        if self.steps.is_power_of_two() {
-            self.past = Some(run.clone());
-        }
-        None
-    }
-}
-
-/// Returns the term and role of a server, as the timeline shows them.
-fn term_and_role(raft: &Raft) -> (Term, &'static str) {
-    let role = match raft.role() {
-        Role::Follower { .. } => "follows in term",
-        Role::PreCandidate { .. } => "starts a pre-vote in term",
-        Role::Candidate { .. } => "campaigns in term",
-        Role::Leader { .. } => "leads term",
-    };
-    (raft.term(), role)
-}
-
-fn duration(raft: &Raft, timer: Timer) -> u64 {
-    match timer {
-        Timer::Heartbeat | Timer::Retry => HEARTBEAT,
-        Timer::LeaderContact | Timer::Quorum | Timer::Transfer => ELECTION,
-        // Stands in for a random timeout. For up to seven servers, the products differ modulo 7, and their order
-        // changes from term to term. In one term of seven all are 0, which costs one failed election.
-        Timer::Election => ELECTION + 2 * (1 + raft.id().0 * (raft.term().0 + 1) % ELECTION_TIMEOUTS),
     }
 }
 
@@ -319,10 +106,19 @@ fn duration(raft: &Raft, timer: Timer) -> u64 {
 const PHASE: u64 = 120;
 
 /// A phase without faults.
-const NO_FAULTS: Phase =
-    Phase { is_cut: |_, _| false, is_stalled: |_| false, proposes: false, request: None, ticks: PHASE };
+const NO_FAULTS: Phase = Phase {
+    is_cut: |_, _| false,
+    is_slow: |_, _| false,
+    is_stalled: |_| false,
+    has_heartbeats: true,
+    proposes: false,
+    request: None,
+    ticks: PHASE,
+};
 /// A phase of zero ticks in which every message is lost.
 const ALL_LOST: Phase = Phase { is_cut: |_, _| true, ticks: 0, ..NO_FAULTS };
+/// A phase in which every leader gets a command, and all its messages are lost.
+const LOST_COMMAND: Phase = Phase { request: Some(propose), ..ALL_LOST };
 
 /// All liveness properties. A search checks only those that [`Setup::liveness`](crate::Setup::liveness) lists.
 pub const LIVENESS: &[Property] = &[
@@ -422,7 +218,7 @@ pub const LIVENESS: &[Property] = &[
         check: Check::Liveness(&Schedule {
             phases: &[
                 NO_FAULTS,
-                Phase { request: Some(propose), ..ALL_LOST },
+                LOST_COMMAND,
                 Phase {
                     request: Some(propose),
                     is_stalled: |id| id == NodeId(1),
@@ -440,15 +236,90 @@ pub const LIVENESS: &[Property] = &[
         }),
     },
     Property {
-        name: "a leadership transfer succeeds",
-        section: "D 3.10",
-        statement: "a leader is asked to transfer leadership, later to a server that lacks an entry: that server leads next",
+        name: "no window stays closed",
+        section: "D 10.2.2",
+        statement: "all messages for three commands are lost: one retry later, and without a heartbeat, all servers have committed them",
         check: Check::Liveness(&Schedule {
             phases: &[
                 NO_FAULTS,
-                Phase { request: Some(|leader| Input::Transfer(successor(leader))), ..NO_FAULTS },
-                Phase { request: Some(propose), ..ALL_LOST },
-                Phase { request: Some(|leader| Input::Transfer(successor(leader))), ..NO_FAULTS },
+                LOST_COMMAND,
+                LOST_COMMAND,
+                LOST_COMMAND,
+                Phase { has_heartbeats: false, ticks: HEARTBEAT + COMMIT, ..NO_FAULTS },
+            ],
+            goal: |ends| others_follow_one_leader(ends, &[]),
+        }),
+    },
+    Property {
+        name: "followers learn of a commit",
+        section: "§5.3, D 3.5",
+        statement: "a client sends one command: all servers commit it before the next heartbeat",
+        check: Check::Liveness(&Schedule {
+            phases: &[
+                NO_FAULTS,
+                Phase { request: Some(propose), has_heartbeats: false, ticks: COMMIT, ..NO_FAULTS },
+            ],
+            goal: |ends| others_follow_one_leader(ends, &[]),
+        }),
+    },
+    Property {
+        name: "a snapshot transfer ends under load",
+        section: "§7, D 5.1",
+        statement: "n3 is cut off and returns on a slow link, while clients propose and leaders compact: it commits what it has missed",
+        check: Check::Liveness(&Schedule {
+            phases: &[
+                NO_FAULTS,
+                Phase {
+                    is_cut: |from, to| is_one_of(from, to, NodeId(3)),
+                    proposes: true,
+                    ticks: PHASE / 2,
+                    ..NO_FAULTS
+                },
+                Phase { is_slow: |_, to| to == NodeId(3), proposes: true, ..NO_FAULTS },
+            ],
+            goal: |ends| has_caught_up(&ends[1..], NodeId(3)),
+        }),
+    },
+    Property {
+        name: "a removed server falls silent",
+        section: "D 4.2.3",
+        statement: "once faults stop, a server that is not in the leader's configuration starts no more elections",
+        check: Check::Liveness(&Schedule { phases: &[NO_FAULTS], goal: removed_servers_are_silent }),
+    },
+    Property {
+        name: "a removed server cannot depose the leader",
+        section: "D 4.2.3",
+        statement: "n3 is cut off, and returns after it was removed: the same server stays leader in the same term",
+        check: Check::Liveness(&Schedule {
+            phases: &[Phase { is_cut: |from, to| is_one_of(from, to, NodeId(3)), ..NO_FAULTS }, NO_FAULTS],
+            goal: |ends| {
+                let has_removed = |leader: &Raft| {
+                    leader.membership().standing(NodeId(3)) == Standing::NonMember
+                        && leader.commit() == leader.log().last().index
+                };
+                if leader(&ends[0]).is_some_and(has_removed) { leader_is_stable(ends, None) } else { Ok(()) }
+            },
+        }),
+    },
+    Property {
+        name: "a lost TimeoutNow is sent again",
+        section: "D 3.10",
+        statement: "a leader is asked to transfer leadership, and its first message is lost: the chosen server leads next",
+        check: Check::Liveness(&Schedule {
+            phases: &[NO_FAULTS, Phase { request: Some(transfer), ..ALL_LOST }, NO_FAULTS],
+            goal: successor_leads,
+        }),
+    },
+    Property {
+        name: "a leadership transfer succeeds",
+        section: "D 3.10",
+        statement: "a leader is asked to transfer leadership, later to a server that lacks an entry: that server leads one retry later",
+        check: Check::Liveness(&Schedule {
+            phases: &[
+                NO_FAULTS,
+                Phase { request: Some(transfer), ..NO_FAULTS },
+                LOST_COMMAND,
+                Phase { request: Some(transfer), has_heartbeats: false, ticks: HEARTBEAT, ..NO_FAULTS },
             ],
             goal: |ends| successor_leads(&ends[..2]).and_then(|()| successor_leads(&ends[1..])),
         }),
@@ -471,7 +342,7 @@ pub const LIVENESS: &[Property] = &[
                 NO_FAULTS,
                 Phase { request: Some(|_| Input::Timeout(Timer::Heartbeat)), ticks: 0, ..NO_FAULTS },
                 Phase { request: Some(read), ..ALL_LOST },
-                Phase { request: Some(|leader| Input::Transfer(successor(leader))), ticks: 0, ..NO_FAULTS },
+                Phase { request: Some(transfer), ticks: 0, ..NO_FAULTS },
                 Phase { request: Some(read), ..ALL_LOST },
             ],
             goal: |ends| {
@@ -485,6 +356,10 @@ pub const LIVENESS: &[Property] = &[
 
 fn propose(_: &Raft) -> Input {
     Input::Propose(Command::new(b"calm"))
+}
+
+fn transfer(leader: &Raft) -> Input {
+    Input::Transfer(successor(leader))
 }
 
 fn read(_: &Raft) -> Input {
@@ -507,6 +382,29 @@ fn successor_leads(ends: &[Vec<Raft>]) -> CheckResult {
         return Ok(());
     }
     Err(format!("{} was asked to transfer leadership to {next}, but now {is:?} leads", was.id()))
+}
+
+/// Checks that, at the end, server `id` has committed all that any server had committed after the first phase.
+fn has_caught_up(ends: &[Vec<Raft>], id: NodeId) -> CheckResult {
+    let missed = ends.first().into_iter().flatten().map(Raft::commit).max().unwrap_or_default();
+    let behind = ends.last().into_iter().flatten().find(|raft| raft.id() == id && raft.commit() < missed);
+    behind.map_or(Ok(()), |raft| {
+        Err(format!("index {missed} was committed long ago, but {id} stays at {}", raft.commit()))
+    })
+}
+
+/// Checks that, at the end, no server outside the leader's configuration would start an election.
+fn removed_servers_are_silent(ends: &[Vec<Raft>]) -> CheckResult {
+    let servers = ends.last().map_or(&[][..], Vec::as_slice);
+    let Some(members) = leader(servers).map(Raft::membership) else { return Err("no server leads".into()) };
+    let campaigns = |raft: &&Raft| {
+        let mut raft = Raft::clone(raft);
+        raft.step(Time(0), Input::Timeout(Timer::Election)).waits_for_disk()
+    };
+    let removed =
+        servers.iter().filter(|raft| members.standing(raft.id()) == Standing::NonMember).find(campaigns);
+    removed
+        .map_or(Ok(()), |raft| Err(format!("{} is not in {members}, but still starts elections", raft.id())))
 }
 
 /// Returns whether the leader takes no lease for the rest of its term, because it has tried to transfer leadership.

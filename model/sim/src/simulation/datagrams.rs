@@ -4,38 +4,55 @@ use std::time::Duration;
 
 use raftlab_core::{Body, Message, NodeId, Span};
 use raftlab_node::amnesia::Claims;
-use raftlab_node::chaos::{Delivery, FaultCounters};
+use raftlab_node::chaos::{Delivery, Fault, FaultCounters};
 use raftlab_node::traffic::Kind;
-use raftlab_node::wire::{Header, Received};
+use raftlab_node::wire::{self, Header, Received};
 use raftlab_units::micros;
 
 use super::{Scheduled, Simulation};
+use crate::server::Server;
+
+/// Payload of one IPv4 packet on Ethernet, in bytes.
+const PACKET_BYTES: usize = 1480;
+
+/// Returns what the faults of a server's link do to a datagram of this many bytes. IP splits a long one into packets, and it
+/// is lost if any of them is.
+fn delivery(server: &Server, to: NodeId, bytes: usize) -> Delivery {
+    let first = server.links.delivery(to, true, &server.fired);
+    let is_lost = |_| server.links.delivery(to, true, &FaultCounters::default()) == Delivery::Lost;
+    if first != Delivery::Lost && (1..bytes.div_ceil(PACKET_BYTES)).any(is_lost) {
+        server.fired.increment(Fault::LinkDrop);
+        return Delivery::Lost;
+    }
+    first
+}
 
 impl Simulation {
     /// Sends a message, subject to the faults of the sender's link.
     pub(super) fn send(&mut self, from: NodeId, to: NodeId, message: &Message) {
         self.payload += match &message.body {
             Body::AppendEntries { entries, .. } => entries.len() as u64,
-            Body::InstallSnapshot { data, .. } => data.len() as u64 / 1024,
+            Body::InstallSnapshot(chunk) => chunk.data.len() as u64 / 1024,
             _ => 0,
         };
         let claims = self.claims(from, to);
         let Some(server) = self.servers.get(&from) else { return };
-        let header = server.traffic.next(to, claims, self.now.0);
-        let kind = Kind::of(&message.body);
-        let delays = match server.links.delivery(to, true, &server.fired) {
+        if !server.knows(to) {
+            return server.traffic.unsent();
+        }
+        let (incarnation, header) = (server.incarnations, server.traffic.next(to, claims, self.now.0));
+        let bytes = wire::length(incarnation, &header, message);
+        let delays = match delivery(server, to, bytes) {
             Delivery::Lost => return,
             Delivery::Immediate => vec![Duration::ZERO],
             Delivery::Delayed(delays) => delays,
         };
-        let incarnation = server.incarnations;
         for delay in delays {
-            server.traffic.sent(Some(kind), 0);
-            let took = self.physics.link.draw(&mut self.rng);
-            let at = self.now.after(Span(took.0.saturating_add(micros(delay))));
-            let message = Some(message.clone());
-            let received = Box::new(Received { from, incarnation, header, message });
-            self.queue.push(at, Scheduled::Datagram { to, received });
+            server.traffic.sent(Some(Kind::of(&message.body)), bytes);
+            let wire = self.wires.entry((from, to)).or_default();
+            let Some(at) = wire.carry(bytes as u64, self.now, &self.physics, &mut self.rng) else { continue };
+            let received = Box::new(Received { from, incarnation, header, message: Some(message.clone()) });
+            self.queue.push(at.after(Span(micros(delay))), Scheduled::Datagram { to, received });
         }
     }
 
@@ -43,7 +60,7 @@ impl Simulation {
     /// greetings has not tested Raft.
     pub(super) fn greet(&mut self, from: NodeId, to: NodeId) {
         let header = Header { claims: self.claims(from, to), ..Header::default() };
-        let Some(server) = self.servers.get(&from) else { return };
+        let Some(server) = self.servers.get(&from).filter(|server| server.knows(to)) else { return };
         let delay = match server.links.delivery(to, true, &FaultCounters::default()) {
             Delivery::Lost => return,
             Delivery::Immediate => 0,

@@ -4,12 +4,14 @@ use raftlab_core::{NodeId, Span, Timer};
 use raftlab_node::chaos::{Direction, DiskFault, Fault, LinkFault};
 use raftlab_node::clock::TRUE_RATE_PPM;
 use raftlab_node::disk::{self, MemoryDisk};
+use raftlab_node::node::NodeInput;
 use raftlab_node::wal::Damage;
 use rand_chacha::rand_core::RngCore;
 
 use super::{Scheduled, Simulation};
 use crate::client::AttemptResult;
-use crate::incarnation::Incarnation;
+use crate::incarnation::{Incarnation, Input};
+use crate::server::Server;
 
 /// Upper bound for the disk operations that take effect when a crash interrupts a write.
 const OPERATIONS_MAX: u32 = 8;
@@ -66,14 +68,12 @@ impl Simulation {
 
     /// Lets the election timer of a server fire now. Returns whether the timer was running.
     pub fn fire_election_timer(&mut self, id: NodeId) -> bool {
-        let Some(server) = self.servers.get_mut(&id) else { return false };
-        let (local, incarnation) = (server.clock.now(self.now), server.incarnations);
-        let is_fired =
-            server.incarnation.as_mut().is_some_and(|up| up.host.node.expire(Timer::Election, local));
-        if is_fired {
-            self.queue.push(self.now, Scheduled::Wakeup { server: id, incarnation });
-        }
-        is_fired
+        let runs = self
+            .servers
+            .get(&id)
+            .and_then(Server::node)
+            .is_some_and(|node| node.raft().runs(Timer::Election));
+        runs && self.enqueue(id, Input::Node(NodeInput::Core(raftlab_core::Input::Timeout(Timer::Election))))
     }
 
     /// Replaces the faults of the link from one server to another, in this direction.

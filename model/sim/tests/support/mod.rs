@@ -2,10 +2,8 @@
 
 use std::sync::Arc;
 
-use raftlab_core::{Features, NodeId, Span, Time};
-use raftlab_node::replica::DiskIo;
+use raftlab_core::{DiskIo, Features, Limits, NodeId, Span, Time, Timing};
 use raftlab_node::role::Role;
-use raftlab_node::timers::Timing;
 use raftlab_sim::{Durations, HostBugs, JoinMode, NoObserver, Simulation, Spec};
 
 pub const MS: u64 = 1000;
@@ -16,9 +14,8 @@ pub fn spec() -> Spec {
         features: Features { pre_vote: true, check_quorum: true, ..Features::default() },
         timing: Timing::new(Span(100 * MS), Span(1000 * MS)).unwrap(),
         disk_io: DiskIo::Parallel,
-        snapshot_entries: 0,
-        max_entries: 1024,
-        max_chunk: 16 << 10,
+        compaction: None,
+        limits: Limits::default(),
         segment_bytes: 64 << 10,
     }
 }

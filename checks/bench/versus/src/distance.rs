@@ -1,0 +1,84 @@
+//! The benchmark of replication with delay, with packet loss, and with a large store.
+//!
+//! Every load gets a new cluster of three servers, so that no backlog carries over. Both systems get the same links
+//! and the same loads. A KB is 1,024 bytes, and an MB is 1,024 KB.
+
+mod cluster;
+mod network;
+mod router;
+mod rows;
+mod scenarios;
+mod writes;
+
+use std::path::PathBuf;
+
+use anyhow::{Result, bail, ensure};
+use clap::ValueEnum;
+use tokio::signal::unix::{SignalKind, signal};
+
+use self::rows::Results;
+use self::scenarios::{Run, Scenario};
+use crate::system::System;
+
+#[derive(Debug, clap::Args)]
+pub struct Flags {
+    /// Path of raftlab-server
+    #[arg(long)]
+    server: PathBuf,
+    /// Groups of rows to measure, by default all
+    #[arg(long, value_delimiter = ',')]
+    only: Vec<Scenario>,
+    /// System to measure, by default both
+    #[arg(long)]
+    system: Option<System>,
+    /// Duration of each load on the network in seconds, after the warm-up
+    #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=600))]
+    seconds: u64,
+    /// Size of the large store in MB
+    #[arg(long, default_value_t = 500, value_parser = clap::value_parser!(u64).range(1..=4000))]
+    store_mb: u64,
+    /// Number of times that each row is measured; medians are printed
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..=99))]
+    rounds: u64,
+    /// Directory on the disk to measure; the last logs of the servers stay in its subdirectory `distance`
+    #[arg(long, default_value = "target/bench")]
+    dir: PathBuf,
+}
+
+/// Measures the systems and prints the table. A signal cancels the measurement, which drops the servers and their
+/// network.
+pub async fn run(flags: &Flags) -> Result<()> {
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut terminate = signal(SignalKind::terminate())?;
+    let mut hangup = signal(SignalKind::hangup())?;
+    tokio::select! {
+        result = measure(flags) => return result,
+        _ = interrupt.recv() => {}
+        _ = terminate.recv() => {}
+        _ = hangup.recv() => {}
+    }
+    bail!("stopped by a signal")
+}
+
+/// Runs every scenario on the systems in turn, so that other load on the machine affects both. A scenario that fails
+/// does not stop the others.
+async fn measure(flags: &Flags) -> Result<()> {
+    let scenarios = if flags.only.is_empty() { Scenario::value_variants() } else { &flags.only };
+    let systems = flags.system.as_ref().map_or(System::value_variants(), std::slice::from_ref);
+    let (mut results, mut failures) = (Results::default(), 0);
+    for round in 1..=flags.rounds {
+        for &scenario in scenarios {
+            for &system in systems {
+                eprintln!("round {round} of {}: {scenario:?}, {}", flags.rounds, system.name());
+                if let Err(error) = (Run { flags, system, results: &mut results }).measure(scenario).await {
+                    eprintln!("  failed: {error:#}");
+                    failures += 1;
+                }
+            }
+        }
+    }
+    results.print(flags.store_mb);
+    let logs = flags.dir.join("distance");
+    ensure!(failures == 0, "{failures} of the scenarios failed: see the logs in {}", logs.display());
+    Ok(())
+}

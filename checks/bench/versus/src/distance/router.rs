@@ -1,0 +1,113 @@
+//! A router in user space that delays, drops and counts the IP packets between servers. It needs no `netem` in the
+//! kernel. Bandwidth is limited only by the processor.
+
+use std::collections::VecDeque;
+use std::io::{ErrorKind, PipeReader, PipeWriter};
+use std::os::fd::AsFd;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+use anyhow::Result;
+use nix::poll::{PollFd, PollFlags, ppoll};
+use tun_rs::SyncDevice;
+
+/// Maximum size of a packet, as on Ethernet.
+pub const MTU: u16 = 1500;
+
+/// One-way delay of a distant link.
+const DELAY: Duration = Duration::from_millis(25);
+
+/// Maximum number of packets that are read from one device before due packets are delivered.
+const BATCH_PACKETS_MAX: usize = 64;
+
+/// Properties of the links between servers. They are fixed from the start, because TCP would remember an earlier,
+/// shorter round trip.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Links {
+    /// No delay and no loss.
+    Near,
+    /// All links are delayed.
+    Distant,
+    /// The links of the server with this index are delayed.
+    OneDistant(usize),
+    /// No delay, and 1 % of the packets are lost in each direction.
+    Lossy,
+}
+
+/// A router on a thread of its own. It stops when it is dropped.
+pub struct Router {
+    /// IP bytes from each server to the others, including lost packets.
+    sent: Arc<[AtomicU64]>,
+    /// The thread, and a pipe whose closing stops it.
+    thread: Option<(JoinHandle<()>, PipeWriter)>,
+}
+
+impl Router {
+    /// Starts to forward packets. The address of the device with index `i` must end in `i + 1`.
+    pub fn start(devices: Vec<SyncDevice>, links: Links) -> Result<Router> {
+        let sent: Arc<[AtomicU64]> = devices.iter().map(|_| AtomicU64::new(0)).collect();
+        let (counters, (stopped, stop)) = (Arc::clone(&sent), std::io::pipe()?);
+        let thread = std::thread::spawn(move || {
+            forward(&devices, links, &counters, &stopped).expect("the devices outlive the router");
+        });
+        Ok(Router { sent, thread: Some((thread, stop)) })
+    }
+
+    /// Returns the number of IP bytes that a server has sent to the others.
+    pub fn sent_bytes(&self, server: usize) -> u64 {
+        self.sent[server].load(Ordering::Relaxed)
+    }
+}
+
+impl Drop for Router {
+    fn drop(&mut self) {
+        if let Some((thread, stop)) = self.thread.take() {
+            drop(stop);
+            let _ = thread.join();
+        }
+    }
+}
+
+/// Forwards packets until the other end of `stopped` is closed.
+fn forward(devices: &[SyncDevice], links: Links, sent: &[AtomicU64], stopped: &PipeReader) -> Result<()> {
+    let files = devices.iter().map(AsFd::as_fd).chain([stopped.as_fd()]);
+    let mut files: Vec<_> = files.map(|file| PollFd::new(file, PollFlags::POLLIN)).collect();
+    // All delayed links have the same delay, so one queue is in the order of delivery.
+    let mut delayed = VecDeque::<(Instant, usize, Vec<u8>)>::new();
+    let (mut buffer, mut rng) = ([0; MTU as usize], fastrand::Rng::with_seed(1));
+    while files[devices.len()].any() != Some(true) {
+        let timeout = delayed.front().map(|(due, ..)| due.saturating_duration_since(Instant::now()).into());
+        match ppoll(&mut files, timeout, None) {
+            Err(nix::Error::EINTR) => continue,
+            result => result?,
+        };
+        for from in (0..devices.len()).filter(|&from| files[from].any() == Some(true)) {
+            for _ in 0..BATCH_PACKETS_MAX {
+                let packet = match devices[from].recv(&mut buffer) {
+                    Err(error) if error.kind() == ErrorKind::WouldBlock => break,
+                    length => &buffer[..length?],
+                };
+                let Some(to) = destination(packet).filter(|&to| to < devices.len()) else { continue };
+                sent[from].fetch_add(packet.len() as u64, Ordering::Relaxed);
+                if links == Links::Distant || [from, to].map(Links::OneDistant).contains(&links) {
+                    delayed.push_back((Instant::now() + DELAY, to, packet.to_vec()));
+                } else if links != Links::Lossy || rng.u8(..100) > 0 {
+                    devices[to].send(packet)?;
+                }
+            }
+        }
+        let now = Instant::now();
+        for (_, to, packet) in delayed.drain(..delayed.partition_point(|(due, ..)| *due <= now)) {
+            devices[to].send(&packet)?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the index of the server that an IPv4 packet is for. Byte 19 is the last one of the destination address.
+fn destination(packet: &[u8]) -> Option<usize> {
+    let is_ipv4 = packet.first()? >> 4 == 4;
+    usize::from(*packet.get(19)?).checked_sub(1).filter(|_| is_ipv4)
+}

@@ -1,0 +1,131 @@
+//! The rows of the table, their goals, and the table in Markdown.
+
+use std::time::Duration;
+
+use raftlab_units::format::float;
+
+use crate::system::System;
+use crate::table::median;
+
+/// Longest outage that is measured.
+pub const OUTAGE_MAX: Duration = Duration::from_secs(10);
+
+/// Longest time that a learner gets to catch up.
+pub const JOIN_MAX: Duration = Duration::from_secs(60);
+
+/// The rows in their order: title, decimal places, and goal.
+#[rustfmt::skip]
+const ROWS: [(Row, &str, usize, Goal); 15] = [
+    (Row::ManyClients, "25 ms each way, 512 clients, 1 KB: writes/s", 0, Goal::TimesEtcd(1.5)),
+    (Row::LargeValues, "25 ms each way, 64 clients, 16 KB: writes/s", 0, Goal::TimesEtcd(1.2)),
+    (Row::SmallValues, "25 ms each way, 64 clients, 1 KB: writes/s", 0, Goal::TimesEtcd(0.95)),
+    (Row::BytesSent, "the same: bytes sent per byte of value and follower", 2, Goal::AtMost(1.2)),
+    (Row::Lag, "one follower 25 ms away, 250 writes/s of 16 KB: its highest lag in entries", 0, Goal::Below(50.0)),
+    (Row::Outage, "then the near follower is killed: seconds without a write", 2, Goal::Below(0.3)),
+    (Row::WithoutLoss, "no delay, no loss, 64 clients, 1 KB: writes/s", 0, Goal::None),
+    (Row::WithLoss, "1 % loss, 64 clients, 1 KB: writes/s", 0, Goal::HalfOfLossless),
+    (Row::LargeWithLoss, "1 % loss, 64 clients, 16 KB: writes/s", 0, Goal::Progress),
+    (Row::LossElections, "the same: elections", 0, Goal::Zero),
+    (Row::StoreGap, "a store of {size} MB under load: longest gap between writes in seconds", 2, Goal::Below(0.5)),
+    (Row::StoreElections, "the same: elections", 0, Goal::Zero),
+    (Row::Memory, "the same: peak memory of a server in MB", 0, Goal::BelowTimesData(1.5)),
+    (Row::DiskBytes, "the same: bytes written to the leader's disk per byte of new values", 1, Goal::AtMost(6.0)),
+    (Row::Join, "an empty server joins that cluster under load: seconds", 1, Goal::NoSlowerThanEtcd),
+];
+
+/// A measured quantity. [`ROWS`] describes each one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Row {
+    ManyClients,
+    LargeValues,
+    SmallValues,
+    BytesSent,
+    Lag,
+    Outage,
+    WithoutLoss,
+    WithLoss,
+    LargeWithLoss,
+    LossElections,
+    StoreGap,
+    StoreElections,
+    Memory,
+    DiskBytes,
+    Join,
+}
+
+/// Values of all rounds. A time is infinite if the benchmark stopped waiting.
+#[derive(Default)]
+pub struct Results(Vec<(Row, System, f64)>);
+
+/// A goal for raftlab's value.
+#[derive(Clone, Copy)]
+enum Goal {
+    None,
+    TimesEtcd(f64),
+    AtMost(f64),
+    Below(f64),
+    HalfOfLossless,
+    Progress,
+    Zero,
+    BelowTimesData(f64),
+    NoSlowerThanEtcd,
+}
+
+impl Results {
+    /// Adds the value of one round.
+    pub fn add(&mut self, row: Row, system: System, value: f64) {
+        self.0.push((row, system, value));
+    }
+
+    /// Prints the medians of the rows that were measured. A dash stands for a missing value or verdict.
+    pub fn print(&self, store_mb: u64) {
+        println!("| row | raftlab | etcd | goal | met? |\n|---|--:|--:|---|---|");
+        for (row, title, places, goal) in ROWS {
+            if self.0.iter().any(|(measured, ..)| *measured == row) {
+                let [ours, theirs] =
+                    [System::Raftlab, System::Etcd].map(|system| cell(row, self.median(row, system), places));
+                let (goal, met) = self.check(row, goal, store_mb);
+                let met = met.map_or("-", |met| if met { "yes" } else { "**no**" });
+                let title = title.replace("{size}", &store_mb.to_string());
+                println!("| {title} | {ours} | {theirs} | {goal} | {met} |");
+            }
+        }
+    }
+
+    /// Returns a goal in words, and whether it is met. There is no verdict if a value is missing.
+    fn check(&self, row: Row, goal: Goal, store_mb: u64) -> (String, Option<bool>) {
+        let (ours, etcd) = (self.median(row, System::Raftlab), self.median(row, System::Etcd));
+        let (text, limit, holds): (_, _, fn(&f64, &f64) -> bool) = match goal {
+            Goal::None => return ("-".into(), None),
+            Goal::TimesEtcd(factor) => (format!("at least {factor} × etcd"), factor * etcd, f64::ge),
+            Goal::AtMost(limit) => (format!("at most {limit}"), limit, f64::le),
+            Goal::Below(limit) => (format!("below {limit}"), limit, f64::lt),
+            Goal::HalfOfLossless => (
+                "at least half of that without loss".into(),
+                self.median(Row::WithoutLoss, System::Raftlab) / 2.0,
+                f64::ge,
+            ),
+            Goal::Progress => ("progress".into(), 0.0, f64::gt),
+            Goal::Zero => ("none".into(), 0.0, f64::le),
+            Goal::BelowTimesData(factor) => {
+                (format!("below {factor} × the data"), factor * float(store_mb), f64::lt)
+            }
+            Goal::NoSlowerThanEtcd => ("no slower than etcd".into(), etcd, f64::le),
+        };
+        (text, (!ours.is_nan() && !limit.is_nan()).then(|| ours.is_finite() && holds(&ours, &limit)))
+    }
+
+    fn median(&self, row: Row, system: System) -> f64 {
+        median(self.0.iter().filter(|result| (result.0, result.1) == (row, system)).map(|result| result.2))
+    }
+}
+
+/// Returns the text of a value.
+fn cell(row: Row, value: f64, places: usize) -> String {
+    match row {
+        _ if value.is_nan() => "-".into(),
+        Row::Outage if value.is_infinite() => format!("> {}", OUTAGE_MAX.as_secs()),
+        Row::Join if value.is_infinite() => format!("> {}", JOIN_MAX.as_secs()),
+        _ => format!("{value:.places$}"),
+    }
+}

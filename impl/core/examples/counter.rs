@@ -1,0 +1,202 @@
+//! A replicated counter: a whole host of the core, with a UDP socket and two files.
+//!
+//! Start three servers, each in its own terminal. Then send a number to the leader, which adds it:
+//!
+//! ```sh
+//! cargo run -p raftlab-core --example counter -- 1 /tmp/counter    # and 2, and 3
+//! echo 5 | nc -u -w 1 127.0.0.1 7101                               # or 7102, or 7103
+//! ```
+//!
+//! Kill any server, and start it again. The counter is durable by itself, so it tells the driver at the start what it has
+//! applied ([`Options::applied`]). Without that, it would get these entries again, and add their numbers twice.
+//!
+//! Left out: authentication, checksums on disk, and sessions. A client that sends its number again may add it twice.
+
+use std::collections::BTreeMap;
+use std::error::Error;
+use std::fs::{self, File};
+use std::io::{ErrorKind, Write};
+use std::net::{SocketAddr, UdpSocket};
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use raftlab_core::{
+    Answer, Apply, Command, Compaction, Config, Driver, Durable, Index, Input, LogId, Message, NodeId,
+    Options, Output, Payload, Span, Time, Timing, Voters,
+};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+type Result<T> = std::result::Result<T, Box<dyn Error>>;
+
+/// Servers with their ports on this machine.
+const SERVERS: [(NodeId, u16); 3] = [(NodeId(1), 7101), (NodeId(2), 7102), (NodeId(3), 7103)];
+
+/// The state machine. Both fields reach the disk together.
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct Counter {
+    applied: Index,
+    value: u64,
+}
+
+struct Server {
+    driver: Driver,
+    started: Instant,
+    socket: UdpSocket,
+    dir: PathBuf,
+    /// Contents of the file `log`. Snapshots keep it so short that each batch can write all of it.
+    log: Durable,
+    /// Contents of the file `counter`.
+    counter: Counter,
+    /// Clients that wait, by the entry with their number.
+    clients: BTreeMap<LogId, SocketAddr>,
+}
+
+fn main() -> Result<()> {
+    let [_, id, dir] = &std::env::args().collect::<Vec<_>>()[..] else {
+        return Err("usage: counter 1|2|3 DIRECTORY".into());
+    };
+    let mut server = Server::start(NodeId(id.parse()?), Path::new(dir))?;
+    loop {
+        server.receive()?;
+        while let Some(timer) = server.driver.due(server.now()) {
+            server.step(Input::Timeout(timer));
+        }
+        // What the host does for one output can cause another one.
+        while let Some(output) = Some(server.driver.output()).filter(|output| !output.is_empty()) {
+            server.carry_out(output)?;
+        }
+    }
+}
+
+impl Server {
+    fn start(id: NodeId, dir: &Path) -> Result<Server> {
+        let config = Config::new(id, Voters::new(SERVERS.map(|(id, _)| id)))?;
+        let (socket, dir) = (UdpSocket::bind(address(id)?)?, dir.join(id.to_string()));
+        fs::create_dir_all(&dir)?;
+        let (log, counter): (Durable, Counter) = (load(&dir.join("log"))?, load(&dir.join("counter"))?);
+        println!("{id} starts with {counter:?}");
+        let options = Options {
+            timing: Some(Timing::new(Span(50_000), Span(500_000))?),
+            seed: id.0,
+            compaction: Some(Compaction::Entries(10)),
+            applied: counter.applied,
+            ..Options::default()
+        };
+        let driver = Driver::start(config, log.clone(), options, Time(0));
+        Ok(Server { driver, started: Instant::now(), socket, dir, log, counter, clients: BTreeMap::new() })
+    }
+
+    fn now(&self) -> Time {
+        Time(self.started.elapsed().as_micros().try_into().unwrap_or(u64::MAX))
+    }
+
+    fn step(&mut self, input: Input) -> Option<Answer> {
+        self.driver.step(self.now(), input)
+    }
+
+    /// Handles the next datagram, unless a timer is due first.
+    fn receive(&mut self) -> Result<()> {
+        let wait = self.driver.next_due().map(|due| due.0.saturating_sub(self.now().0).max(1));
+        self.socket.set_read_timeout(wait.map(Duration::from_micros))?;
+        let mut bytes = [0; 1500];
+        let Ok((length, source)) = self.socket.recv_from(&mut bytes) else { return Ok(()) };
+        if let Some(&(from, _)) = SERVERS.iter().find(|(_, port)| *port == source.port()) {
+            let Ok(message) = postcard::from_bytes(&bytes[..length]) else { return Ok(()) };
+            self.step(Input::Receive { from, message });
+        } else if let Ok(number) = String::from_utf8_lossy(&bytes[..length]).trim().parse::<u64>() {
+            match self.step(Input::Propose(Command::new(&number.to_le_bytes()))) {
+                Some(Answer::Proposed(entry)) => _ = self.clients.insert(entry, source),
+                refusal => _ = self.socket.send_to(format!("{refusal:?}\n").as_bytes(), source),
+            }
+        }
+        Ok(())
+    }
+
+    fn carry_out(&mut self, output: Output) -> Result<()> {
+        output.messages.iter().try_for_each(|(to, message)| self.send(*to, message))?;
+        if let Some(batch) = output.batch {
+            let confirmation = batch.write(|writes| {
+                for write in writes {
+                    self.log.apply(write);
+                }
+                save(&self.dir.join("log"), &self.log)
+            })?;
+            self.step(confirmation);
+        }
+        // A snapshot has 8 bytes. So it is its own reference, which the log stores, and it needs only one chunk.
+        for chunk in output.chunks_to_send {
+            let data = if chunk.length == 0 { [].into() } else { chunk.snapshot.reference.clone() };
+            self.send(chunk.to, &chunk.message(data))?;
+        }
+        for chunk in output.chunks_to_store {
+            self.step(chunk.completed(chunk.data.clone()));
+        }
+        output.apply.into_iter().try_for_each(|work| self.apply(work))
+    }
+
+    fn apply(&mut self, work: Apply) -> Result<()> {
+        let mut client = None;
+        match work {
+            Apply::Entry(entry) => {
+                if let Payload::Command(Command(bytes)) = entry.payload {
+                    self.counter.value = self.counter.value.wrapping_add(number(&bytes)?);
+                }
+                self.counter.applied = entry.id.index;
+                client = self.clients.remove(&entry.id);
+                // Other entries have replaced those of earlier clients, or a snapshot covers them.
+                self.clients.retain(|waiting, _| *waiting > entry.id);
+            }
+            Apply::Restore(snapshot) => {
+                println!("restores the snapshot {snapshot}");
+                self.counter = Counter { applied: snapshot.last.index, value: number(&snapshot.reference)? };
+            }
+            Apply::TakeSnapshot(through) => {
+                self.step(Input::Compact {
+                    through,
+                    length: 8,
+                    reference: self.counter.value.to_le_bytes().into(),
+                });
+                return Ok(());
+            }
+            Apply::Read(_) => return Ok(()),
+        }
+        save(&self.dir.join("counter"), &self.counter)?;
+        println!("{:?}", self.counter);
+        if let Some(client) = client {
+            _ = self.socket.send_to(format!("{}\n", self.counter.value).as_bytes(), client);
+        }
+        Ok(())
+    }
+
+    /// Sends a message. If that fails, it is lost, which Raft tolerates.
+    fn send(&self, to: NodeId, message: &Message) -> Result<()> {
+        _ = self.socket.send_to(&postcard::to_stdvec(message)?, address(to)?);
+        Ok(())
+    }
+}
+
+fn address(server: NodeId) -> Result<SocketAddr> {
+    let (_, port) = SERVERS.into_iter().find(|(id, _)| *id == server).ok_or("there is no such server")?;
+    Ok(([127, 0, 0, 1], port).into())
+}
+
+fn number(bytes: &[u8]) -> Result<u64> {
+    Ok(u64::from_le_bytes(bytes.try_into()?))
+}
+
+fn load<T: DeserializeOwned + Default>(path: &Path) -> Result<T> {
+    match fs::read(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(T::default()),
+        bytes => Ok(postcard::from_bytes(&bytes?)?),
+    }
+}
+
+/// Replaces a file durably. After a crash, it has the old value or the new one.
+fn save(path: &Path, value: &impl Serialize) -> Result<()> {
+    let mut file = File::create(path.with_extension("tmp"))?;
+    file.write_all(&postcard::to_stdvec(value)?)?;
+    file.sync_all()?;
+    fs::rename(path.with_extension("tmp"), path)?;
+    Ok(File::open(path.with_file_name("."))?.sync_all()?)
+}

@@ -1,0 +1,248 @@
+//! Deadlines of a server's timers. [`Raft`] says which timers run, and when they start again.
+//!
+//! | timer | duration |
+//! |---|---|
+//! | [`Timer::Election`] | between one and two election timeouts, another one at each start (§5.2) |
+//! | [`Timer::LeaderContact`] | one election timeout, or the promise to the leader if that is longer |
+//! | [`Timer::Quorum`], [`Timer::Transfer`] | one election timeout |
+//! | [`Timer::Heartbeat`] | one heartbeat interval |
+//! | [`Timer::Commit`] | 5 ms |
+//! | [`Timer::Retry`] | the follower's round trip with a margin (RFC 6298); doubled for each retry without any reply, up to one election timeout |
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use core::fmt;
+
+use crate::effects::{Effects, Input, Timer};
+use crate::flow::Flow;
+use crate::raft::Raft;
+use crate::types::{Index, NodeId, Span, Time};
+
+/// Time for which a commit waits for new entries to carry it to the followers.
+const COMMIT_DELAY: Span = Span(5_000);
+
+/// Minimum duration of the retry timer. On a fast link, one sync or one time slice takes longer than a round trip.
+const RETRY_MIN: Span = Span(10_000);
+
+/// Number of election timeouts after which a follower without progress is stalled. Loading a large snapshot takes some.
+const STALLED_AFTER: u64 = 10;
+
+/// Durations of the timers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Timing {
+    heartbeat: Span,
+    election: Span,
+}
+
+/// Reason why a timing is invalid.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TimingError {
+    /// The heartbeat interval is 0, so the timer would fire without end.
+    Zero,
+    /// The election timeout is not longer than the heartbeat interval, so followers would start elections although
+    /// their leader is alive.
+    ElectionTooShort {
+        /// The election timeout that was rejected.
+        election: Span,
+        /// The heartbeat interval that was rejected.
+        heartbeat: Span,
+    },
+}
+
+impl Timing {
+    /// Creates a timing with this heartbeat interval and this minimum election timeout.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the heartbeat interval is 0, or not shorter than the election timeout.
+    pub fn new(heartbeat: Span, election: Span) -> Result<Timing, TimingError> {
+        if heartbeat == Span(0) {
+            return Err(TimingError::Zero);
+        }
+        if election <= heartbeat {
+            return Err(TimingError::ElectionTooShort { election, heartbeat });
+        }
+        Ok(Timing { heartbeat, election })
+    }
+
+    /// Returns the heartbeat interval.
+    pub fn heartbeat(self) -> Span {
+        self.heartbeat
+    }
+
+    /// Returns the minimum election timeout.
+    pub fn election(self) -> Span {
+        self.election
+    }
+
+    /// Returns whether a single lost heartbeat can cause an election, because two heartbeat intervals are longer than
+    /// the election timeout. This is safe, but worth a warning.
+    pub fn is_tight(self) -> bool {
+        self.heartbeat.0 > self.election.0 / 2
+    }
+}
+
+/// Deadlines of the running timers, and what they are computed from.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Timers {
+    timing: Timing,
+    /// State of the generator of election timeouts.
+    seed: u64,
+    deadlines: Vec<(Time, Timer)>,
+    /// Measurements of each follower, while this server leads.
+    links: BTreeMap<NodeId, Link>,
+    /// Time of the last step.
+    now: Time,
+}
+
+/// Measurements of the way to a follower's disk and back.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+struct Link {
+    /// Moving averages of the round trip and of its deviation, in microseconds; `None` before the first measurement.
+    round_trip: Option<(u64, u64)>,
+    /// Entry whose round trip is being measured, and when it was sent.
+    measured: Option<(Index, Time)>,
+    /// nextIndex after the last step.
+    next_index: Index,
+    /// Number of retries since the follower's last message.
+    retries: u32,
+    /// Time of the follower's last message, or of the election.
+    heard: Time,
+    /// matchIndex, and the bytes of a snapshot that the follower had, after the last step.
+    reached: (Index, u64),
+    /// Time at which that last grew.
+    advanced: Time,
+}
+
+impl Timers {
+    pub(super) fn new(timing: Timing, seed: u64) -> Timers {
+        Timers { timing, seed, deadlines: Vec::new(), links: BTreeMap::new(), now: Time(0) }
+    }
+
+    /// Returns the next deadline. Of timers that are due at the same time, `Election` fires last: `LeaderContact` first
+    /// ends the promise that blocks elections.
+    pub(super) fn next(&self) -> Option<(Time, Timer)> {
+        self.deadlines.iter().copied().min_by_key(|(due, timer)| (*due, *timer == Timer::Election))
+    }
+
+    /// Returns whether a follower has sent nothing for an election timeout, or answers without getting any further.
+    pub(super) fn is_stalled(&self, peer: NodeId) -> bool {
+        let patience = Span(self.timing.election.0.saturating_mul(STALLED_AFTER));
+        self.links.get(&peer).is_none_or(|link| {
+            link.heard.after(self.timing.election).min(link.advanced.after(patience)) <= self.now
+        })
+    }
+
+    /// Stops a timer that fires, and counts the retries since a follower's last message.
+    pub(super) fn before_step(&mut self, now: Time, input: &Input) {
+        match *input {
+            Input::Timeout(timer) => {
+                self.deadlines.retain(|(_, running)| *running != timer);
+                if let Timer::Retry(peer) = timer {
+                    self.links.entry(peer).and_modify(|link| link.retries = link.retries.saturating_add(1));
+                }
+            }
+            Input::Receive { from, .. } => {
+                let Some(link) = self.links.get_mut(&from) else { return };
+                let had_backed_off = link.retries > 0;
+                (link.retries, link.heard) = (0, now);
+                if had_backed_off {
+                    let soon = now.after(self.retry_timeout(from));
+                    let retry = self.deadlines.iter_mut().filter(|(_, timer)| *timer == Timer::Retry(from));
+                    retry.for_each(|(due, _)| *due = soon.min(*due));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Measures round trips, drops the timers that no longer run, and starts those that the step asks for.
+    pub(super) fn after_step(&mut self, now: Time, raft: &Raft, effects: &Effects) {
+        self.now = now;
+        self.links.retain(|peer, _| raft.progress(*peer).is_some());
+        for (peer, progress) in raft.all_progress() {
+            let link =
+                self.links.entry(peer).or_insert(Link { heard: now, advanced: now, ..Link::default() });
+            let reached = (
+                progress.match_index,
+                if let Flow::Snapshot { held, .. } = progress.flow { held } else { 0 },
+            );
+            if reached > core::mem::replace(&mut link.reached, reached) {
+                link.advanced = now;
+            }
+            match link.measured {
+                // A reply to entries that were sent twice does not say which copy it answers (Karn's rule).
+                _ if !matches!(progress.flow, Flow::Replicate { .. }) => link.measured = None,
+                Some((index, sent)) if progress.match_index >= index => link.measure(sent, now),
+                _ => {}
+            }
+            let has_sent = progress.next_index > link.next_index.max(progress.match_index.next());
+            if has_sent && link.measured.is_none() {
+                link.measured = Some((progress.next_index.prev(), now));
+            }
+            link.next_index = progress.next_index;
+        }
+        self.deadlines.retain(|(_, timer)| raft.runs(*timer) && !effects.restart.contains(timer));
+        for timer in effects.restart.iter().filter(|timer| raft.runs(**timer)) {
+            let due = now.after(self.duration(*timer, raft.promise()));
+            self.deadlines.retain(|(_, running)| running != timer);
+            self.deadlines.push((due, *timer));
+        }
+    }
+
+    fn duration(&mut self, timer: Timer, promise: Span) -> Span {
+        match timer {
+            Timer::Election => self.election_timeout(),
+            Timer::LeaderContact => self.timing.election.max(promise),
+            Timer::Quorum | Timer::Transfer => self.timing.election,
+            Timer::Heartbeat => self.timing.heartbeat,
+            Timer::Commit => COMMIT_DELAY,
+            Timer::Retry(peer) => self.retry_timeout(peer),
+        }
+    }
+
+    /// Returns the duration of a follower's retry timer. Before the first measurement it is a heartbeat interval.
+    fn retry_timeout(&self, peer: NodeId) -> Span {
+        let link = self.links.get(&peer).copied().unwrap_or_default();
+        let with_margin = |(mean, deviation): (u64, u64)| mean + (4 * deviation).max(RETRY_MIN.0);
+        let timeout = link.round_trip.map_or(self.timing.heartbeat.0, with_margin);
+        Span(timeout.saturating_mul(2_u64.saturating_pow(link.retries))).min(self.timing.election)
+    }
+
+    /// Returns a duration between one and two election timeouts, uniformly distributed (§5.2). The generator is
+    /// `SplitMix64` (Steele, Lea and Flood, 2014).
+    fn election_timeout(&mut self) -> Span {
+        self.seed = self.seed.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let mixed = (self.seed ^ self.seed >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        let mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
+        let election = self.timing.election.0;
+        Span(election.saturating_add((mixed ^ mixed >> 31) % election))
+    }
+}
+
+impl Link {
+    /// Adds a round trip to the averages, with the weights of RFC 6298.
+    fn measure(&mut self, sent: Time, now: Time) {
+        let took = now.0.saturating_sub(sent.0).min(u64::from(u32::MAX));
+        let (mean, deviation) = self.round_trip.unwrap_or((took, took / 2));
+        self.round_trip = Some(((7 * mean + took) / 8, (3 * deviation + mean.abs_diff(took)) / 4));
+        self.measured = None;
+    }
+}
+
+impl fmt::Display for TimingError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            TimingError::Zero => f.write_str("the heartbeat interval must not be 0"),
+            TimingError::ElectionTooShort { election, heartbeat } => write!(
+                f,
+                "the election timeout ({} ms) must be longer than the heartbeat interval ({} ms): make it ten times \
+                 as long",
+                election.0 / 1000,
+                heartbeat.0 / 1000
+            ),
+        }
+    }
+}
+
+impl core::error::Error for TimingError {}

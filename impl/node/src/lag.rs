@@ -1,0 +1,37 @@
+//! Whether a server keeps up with its leader.
+//!
+//! A number of entries would say little: a thousand are a moment under load, and hours without. So a server is *behind*
+//! unless it knows that it has applied what its leader had committed an election timeout ago. A server that has just
+//! started is behind until it has caught up once.
+
+use raftlab_core::{Index, Span, Time};
+
+/// Progress of a server towards its leader's commitIndex.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Lag {
+    /// A commitIndex of the leader that is not applied yet, and when this server heard of it.
+    target: Option<(Index, Time)>,
+    /// Time at which this server heard of the last target that it has reached.
+    reached: Option<Time>,
+    now: Time,
+}
+
+impl Lag {
+    /// Records the leader's commitIndex.
+    pub fn hear(&mut self, commit: Index, now: Time) {
+        self.target.get_or_insert((commit, now));
+        self.now = now;
+    }
+
+    /// Records the last applied entry.
+    pub fn apply(&mut self, applied: Index) {
+        if let Some((_, heard)) = self.target.take_if(|(commit, _)| *commit <= applied) {
+            self.reached = Some(heard);
+        }
+    }
+
+    /// Returns whether the server may lag by more than `limit`. Reaching an old target proves nothing.
+    pub fn is_behind(&self, limit: Span) -> bool {
+        self.reached.is_none_or(|heard| heard.after(limit) < self.now)
+    }
+}

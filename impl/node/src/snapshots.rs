@@ -1,0 +1,251 @@
+//! Snapshot files: the slow work that a [`Node`](crate::node::Node) hands to its host as [`Job`]s, so that neither the core
+//! nor the log waits for it.
+//!
+//! A file `snapshot-<index>-<term>` next to the log contains the store as a stream, and nothing else. The log records its
+//! length and checksum. A file is written under a temporary name, synced and renamed, and only then does the core hear of
+//! it. The old file is removed after the log has recorded the new one.
+//!
+//! If the disk is full, only the snapshot is given up: its file is removed, and the log goes on. A large snapshot from
+//! the leader is given up at its first chunk if it will not fit.
+
+use std::io::{self, BufReader, ErrorKind};
+use std::sync::Arc;
+
+use raftlab_core::{
+    Chunk, ChunkToSend, Index, Input, LogId, Membership, Message, NodeId, Snapshot, Voters, Write,
+};
+
+use crate::disk::{Disk, File, Reader};
+use crate::kv::{RestoreError, Store, Summary};
+use crate::peers::Peers;
+use crate::wal::{Identity, OpenError, SEGMENT_BYTES, Wal, WriteError, snapshot_index, snapshot_name};
+
+/// Number of bytes after which a snapshot file is synced. The log's syncs wait for the same disk, and would otherwise
+/// wait for the whole file.
+const SYNC_BYTES: u64 = 2 << 20;
+
+/// Free space at which a large snapshot is given up, so that the log never finds the disk full because of it.
+const RESERVE_BYTES: u64 = 16 << 20;
+
+/// Temporary names of the files that are being written.
+const TAKING: &str = "taking.tmp";
+const RECEIVING: &str = "receiving.tmp";
+
+/// Work on snapshot files. Jobs must be run in order, except that [`Take`](Job::Take) may run beside the others.
+#[derive(Debug)]
+pub enum Job {
+    /// Write this store to a file.
+    Take(Store),
+    /// Read a part of a file, for a follower.
+    Send(ChunkToSend),
+    /// Append a part of the leader's snapshot to a file. The last one comes with the present store, with which the new
+    /// one shares memory.
+    Receive(Chunk, Option<Store>),
+    /// Remove the files of snapshots before this index.
+    Remove(Index),
+}
+
+/// Result of a [`Job`].
+#[derive(Clone, Debug)]
+pub enum Done {
+    /// Message to send.
+    Message(NodeId, Message),
+    /// Input for the node.
+    Input(SnapshotInput),
+    /// Nothing follows from the job.
+    Nothing,
+}
+
+/// Result of a [`Job`] that the node must hear of.
+#[derive(Clone, Debug)]
+pub enum SnapshotInput {
+    /// A snapshot is taken, or a chunk is stored. After the last chunk, the store comes with it.
+    Finished(Input, Option<Box<Store>>),
+    /// The disk is full: the server's own snapshot is given up, or the one that this chunk belongs to.
+    DiskFull(Option<Chunk>),
+}
+
+/// Reason why a job failed, and the process must end.
+#[derive(Debug, thiserror::Error)]
+pub enum JobError {
+    /// The disk failed, other than by being full.
+    #[error(transparent)]
+    Disk(#[from] WriteError),
+    /// The leader's snapshot does not contain a valid store.
+    #[error("the leader has sent a snapshot that this server cannot use: {0}")]
+    Invalid(#[from] RestoreError),
+}
+
+/// Runner of jobs.
+#[derive(Debug)]
+pub struct Snapshots<D: Disk> {
+    disk: D,
+    /// File that the leader's snapshot is written to.
+    receiving: Option<Writer<D>>,
+}
+
+/// Snapshot file that is being written.
+#[derive(Debug)]
+struct Writer<D: Disk> {
+    name: &'static str,
+    file: D::File,
+    length: u64,
+    synced: u64,
+}
+
+impl<D: Disk> Snapshots<D> {
+    /// Returns a runner for the directory of a log.
+    pub fn new(disk: D) -> Snapshots<D> {
+        Snapshots { disk, receiving: None }
+    }
+
+    /// Runs a job.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the process must end.
+    pub fn run(&mut self, job: Job) -> Result<Done, JobError> {
+        Ok(match job {
+            Job::Take(store) => {
+                let taken = self.unless_full(TAKING, take(&self.disk, store))?;
+                Done::Input(
+                    taken.map_or(SnapshotInput::DiskFull(None), |input| SnapshotInput::Finished(input, None)),
+                )
+            }
+            Job::Send(chunk) => {
+                let read = self.disk.read_at(&snapshot_name(chunk.snapshot.last), chunk.offset, chunk.length);
+                match read.ok().filter(|data| data.len() as u64 == chunk.length) {
+                    Some(data) => Done::Message(chunk.to, chunk.message(data.into())),
+                    None => Done::Nothing,
+                }
+            }
+            Job::Receive(chunk, present) => self.receive(chunk, present.as_ref())?,
+            Job::Remove(before) => {
+                let mut names = self.disk.names().map_err(WriteError::of("listing the directory"))?;
+                names.retain(|name| snapshot_index(name).is_some_and(|index| index < before));
+                let removed = names.iter().try_for_each(|name| self.disk.remove(name));
+                removed.map(|()| Done::Nothing).map_err(WriteError::of("removing a snapshot"))?
+            }
+        })
+    }
+
+    fn receive(&mut self, chunk: Chunk, present: Option<&Store>) -> Result<Done, JobError> {
+        // The rest of a snapshot that was given up.
+        if chunk.offset > 0 && self.receiving.is_none() {
+            return Ok(Done::Nothing);
+        }
+        let appended = self.append(&chunk);
+        if self.unless_full(RECEIVING, appended)?.is_none() {
+            return Ok(Done::Input(SnapshotInput::DiskFull(Some(chunk))));
+        }
+        let Some(present) = present else {
+            return Ok(Done::Input(SnapshotInput::Finished(chunk.stored(), None)));
+        };
+        let (store, checksum) = read(&self.disk, chunk.last, present)?;
+        Ok(Done::Input(SnapshotInput::Finished(chunk.completed(checksum.into()), Some(store.into()))))
+    }
+
+    fn append(&mut self, chunk: &Chunk) -> io::Result<()> {
+        let begun = self.receiving.take().filter(|_| chunk.offset > 0);
+        let mut writer = begun.map_or_else(|| Writer::create(&self.disk, RECEIVING), Ok)?;
+        let is_large = chunk.offset == 0 && chunk.length >= SYNC_BYTES;
+        if is_large && self.disk.free_bytes()?.saturating_sub(RESERVE_BYTES) < chunk.length {
+            return Err(ErrorKind::StorageFull.into());
+        }
+        writer.append(&self.disk, &chunk.data)?;
+        if chunk.is_last() {
+            return writer.finish(&self.disk, chunk.last);
+        }
+        self.receiving = Some(writer);
+        Ok(())
+    }
+
+    /// Returns the result of writing the file `name`. If the disk is full, removes the file and returns `None`.
+    fn unless_full<T>(&self, name: &str, written: io::Result<T>) -> Result<Option<T>, WriteError> {
+        match written.map_err(WriteError::of("writing a snapshot")) {
+            Err(error) if error.is_full => {
+                // If this fails, the next attempt or the next start removes it.
+                let _ = self.disk.remove(name);
+                Ok(None)
+            }
+            written => written.map(Some),
+        }
+    }
+}
+
+/// Returns the store that a server starts with: that of its snapshot, or an empty one.
+///
+/// # Errors
+///
+/// Returns an error if the file cannot be read.
+pub fn load(disk: &impl Disk, snapshot: Option<&Snapshot>) -> Result<Store, RestoreError> {
+    let empty = Store::default();
+    snapshot.map_or(Ok(empty.clone()), |snapshot| Ok(read(disk, snapshot.last, &empty)?.0))
+}
+
+/// Creates the log of a server that starts a new cluster of `peers` with the contents of `store`. The disk must be empty.
+///
+/// # Errors
+///
+/// Returns the disk's error.
+pub fn bootstrap(disk: impl Disk, identity: Identity, store: Store, peers: &Peers) -> Result<(), OpenError> {
+    let mut wal = Wal::open(disk, identity, SEGMENT_BYTES)?.wal;
+    let last = store.applied();
+    let written = write(wal.disk(), store.for_new_cluster());
+    let Summary { length, checksum } = written.map_err(WriteError::of("writing the snapshot"))?;
+    let membership = Arc::new(Membership::of(Voters::new(peers.names())));
+    let snapshot = Snapshot { last, membership, length, reference: checksum.into() };
+    Ok(wal.write(&[Write::Vote { term: last.term, voted_for: None }, Write::Snapshot(snapshot.into())])?)
+}
+
+fn read(disk: &impl Disk, last: LogId, similar: &Store) -> Result<(Store, [u8; 4]), RestoreError> {
+    let file = BufReader::with_capacity(256 << 10, Reader::new(disk, snapshot_name(last)));
+    let (store, checksum) = Store::restore(file, similar)?;
+    if store.applied() == last { Ok((store, checksum)) } else { Err(RestoreError::Malformed) }
+}
+
+fn take(disk: &impl Disk, store: Store) -> io::Result<Input> {
+    let through = store.applied().index;
+    let Summary { length, checksum } = write(disk, store)?;
+    Ok(Input::Compact { through, length, reference: checksum.into() })
+}
+
+fn write<D: Disk>(disk: &D, store: Store) -> io::Result<Summary> {
+    let (last, mut summary, mut writer) =
+        (store.applied(), Summary::default(), Writer::create(disk, TAKING)?);
+    for piece in store.into_pieces() {
+        summary.add(&piece);
+        writer.append(disk, &piece)?;
+    }
+    writer.finish(disk, last).map(|()| summary)
+}
+
+impl<D: Disk> Writer<D> {
+    /// Creates a file, in place of an unfinished one.
+    fn create(disk: &D, name: &'static str) -> io::Result<Writer<D>> {
+        disk.remove(name)
+            .or_else(|error| if error.kind() == ErrorKind::NotFound { Ok(()) } else { Err(error) })?;
+        Ok(Writer { name, file: disk.create(name)?, length: 0, synced: 0 })
+    }
+
+    fn append(&mut self, disk: &D, bytes: &[u8]) -> io::Result<()> {
+        self.file.write_at(self.length, bytes)?;
+        self.length += bytes.len() as u64;
+        if self.length - self.synced >= SYNC_BYTES {
+            self.file.sync()?;
+            self.synced = self.length;
+            if disk.free_bytes()? < RESERVE_BYTES {
+                return Err(ErrorKind::StorageFull.into());
+            }
+        }
+        Ok(())
+    }
+
+    /// Makes the file durable as the snapshot up to `last`.
+    fn finish(mut self, disk: &D, last: LogId) -> io::Result<()> {
+        self.file.sync()?;
+        disk.rename(self.name, &snapshot_name(last))?;
+        // A failed sync of the directory may lose the log's new names too, so it is never just a full disk.
+        disk.sync().map_err(|error| io::Error::other(error.to_string()))
+    }
+}

@@ -1,0 +1,76 @@
+//! Snapshot files on a disk that is full, or that crashes.
+
+use std::sync::Arc;
+
+use raftlab_core::{Chunk, Entry, Index, LogId, NodeId, Payload, Term};
+use raftlab_node::disk::{Disk, Fault, MemoryDisk};
+use raftlab_node::kv::{Command, Operation, Store};
+use raftlab_node::snapshots::{Done, Job, JobError, SnapshotInput, Snapshots, bootstrap, load};
+use raftlab_node::wal::{Identity, Wal, snapshot_name};
+
+fn store() -> Store {
+    let mut store = Store::default();
+    let operation = Operation::Put { key: "k".into(), value: "v".repeat(2000).as_str().into() };
+    let payload = Payload::Command(Command::Execute { request: None, operation }.encode());
+    store.apply(&Entry { id: LogId::new(Term(3), Index(1)), payload });
+    store
+}
+
+fn take() -> Vec<Job> {
+    vec![Job::Take(store())]
+}
+
+fn receive() -> Vec<Job> {
+    let (last, bytes) = (store().applied(), store().snapshot());
+    let job = |(offset, data): (u64, &[u8])| {
+        let chunk =
+            Chunk { last, membership: Arc::default(), offset, length: bytes.len() as u64, data: data.into() };
+        let present = chunk.is_last().then(Store::default);
+        Job::Receive(chunk, present)
+    };
+    (0..).step_by(700).zip(bytes.chunks(700)).map(job).collect()
+}
+
+/// Runs jobs, and returns whether one has found the disk full.
+fn run(snapshots: &mut Snapshots<MemoryDisk>, jobs: Vec<Job>) -> Result<bool, JobError> {
+    let done: Result<Vec<_>, _> = jobs.into_iter().map(|job| snapshots.run(job)).collect();
+    Ok(done?.iter().any(|done| matches!(done, Done::Input(SnapshotInput::DiskFull(_)))))
+}
+
+#[test]
+fn a_full_disk_at_any_operation_costs_only_that_snapshot() {
+    for jobs in [take, receive] {
+        let healthy = MemoryDisk::default();
+        run(&mut Snapshots::new(healthy.clone()), jobs()).unwrap();
+        for operation in 1..=healthy.operations() {
+            let disk = MemoryDisk::default();
+            let mut snapshots = Snapshots::new(disk.clone());
+            disk.inject_fault(operation, Fault::Full);
+            let Ok(is_full) = run(&mut snapshots, jobs()) else {
+                assert_eq!(operation, healthy.operations(), "only a failed sync of the directory is fatal");
+                continue;
+            };
+            assert_eq!((is_full, disk.names().unwrap()), (true, vec![]), "operation {operation}");
+            assert!(!run(&mut snapshots, jobs()).unwrap());
+            let file = disk.crash(|| false).read(&snapshot_name(store().applied()), u64::MAX);
+            assert_eq!(file.unwrap(), store().snapshot());
+        }
+    }
+}
+
+#[test]
+fn a_snapshot_that_cannot_fit_is_given_up_at_its_first_chunk() {
+    let Job::Receive(first, _) = receive().remove(0) else { panic!("not a chunk") };
+    let jobs = vec![Job::Receive(Chunk { length: u64::MAX, ..first }, None)];
+    assert!(run(&mut Snapshots::new(MemoryDisk::default()), jobs).unwrap());
+}
+
+#[test]
+fn a_bootstrapped_log_has_the_store_and_the_new_members() {
+    let (disk, identity) = (MemoryDisk::default(), Identity { cluster: 7, server: NodeId(5) });
+    bootstrap(disk.clone(), identity, store(), &"n5=a:1,n6=b:1".parse().unwrap()).unwrap();
+    let disk = disk.crash(|| false);
+    let durable = Wal::open(disk.clone(), identity, 4096).unwrap().durable;
+    assert_eq!((durable.term, load(&disk, durable.snapshot.as_deref()).unwrap()), (Term(3), store()));
+    assert!(durable.snapshot.unwrap().membership.servers().eq([5, 6].map(NodeId)));
+}

@@ -1,0 +1,57 @@
+//! The threads that write, send and receive snapshots, so that neither the core nor the log waits for them.
+
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::thread::{self, JoinHandle};
+
+use raftlab_node::disk::Directory;
+use raftlab_node::snapshots::{Done, Job, Snapshots};
+
+use super::Input;
+use super::inputs::Inputs;
+use super::transport::Port;
+
+/// Queues of the two threads. They need no limit: a server takes one snapshot at a time, and flow control limits the chunks.
+#[derive(Debug)]
+pub struct SnapshotThreads {
+    /// Jobs that write a whole file.
+    files: Sender<Job>,
+    /// All other jobs, which must not wait for those.
+    chunks: Sender<Job>,
+}
+
+impl SnapshotThreads {
+    /// Starts the threads. They end when the queues are dropped.
+    pub fn start(
+        disk: &Directory,
+        port: &Arc<Port>,
+        core: &Inputs,
+    ) -> (SnapshotThreads, [JoinHandle<()>; 2]) {
+        let [(files, first), (chunks, second)] = [(); 2].map(|()| {
+            let (queue, jobs) = channel();
+            let (snapshots, port, core) = (Snapshots::new(disk.clone()), Arc::clone(port), core.clone());
+            (queue, thread::spawn(move || run_jobs(snapshots, &jobs, &port, &core)))
+        });
+        (SnapshotThreads { files, chunks }, [first, second])
+    }
+
+    /// Queues a job.
+    pub fn submit(&self, job: Job) {
+        let queue = if matches!(job, Job::Take(_)) { &self.files } else { &self.chunks };
+        // A thread is gone only after an error, which it has reported.
+        let _ = queue.send(job);
+    }
+}
+
+fn run_jobs(mut snapshots: Snapshots<Directory>, jobs: &Receiver<Job>, port: &Port, core: &Inputs) {
+    let mut datagram = Vec::new();
+    for job in jobs.iter().take_while(|_| !port.shared.is_stopping()) {
+        // Sending to the core fails only if the process is stopping.
+        match snapshots.run(job) {
+            Ok(Done::Message(to, message)) => port.send(to, Some(&message), &mut datagram),
+            Ok(Done::Input(input)) => _ = core.send(Input::Snapshot(Ok(input))),
+            Ok(Done::Nothing) => {}
+            Err(failed) => return core.send(Input::Snapshot(Err(failed))).unwrap_or(()),
+        }
+    }
+}

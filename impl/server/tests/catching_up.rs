@@ -1,0 +1,72 @@
+//! Servers that are behind the others, or no longer among them.
+
+use raftlab_node::chaos::{ChaosRequest, DiskFault};
+use serde_json::json;
+
+use crate::access::Network;
+use crate::support::{Cluster, wait_for};
+
+fn put(cluster: &Cluster, key: u64) {
+    let request = json!({"op": "put", "key": key.to_string(), "value": "v".repeat(300)});
+    cluster.request("/v1/kv", &request.to_string());
+}
+
+fn wait_for_readyz(cluster: &Cluster, at: usize, status: u16, phrase: &str) {
+    wait_for(phrase, || {
+        cluster.get(at, "/readyz").filter(|got| got.status == status && got.body.contains(phrase))
+    });
+}
+
+#[test]
+fn a_server_catches_up_by_a_snapshot_in_packets_that_fit_the_mtu() {
+    let mut cluster = Cluster::stopped("mtu", &["--mtu", "1500", "--snapshot-count", "40"]);
+    let network = Network::new(&cluster.peers);
+    (0..2).for_each(|at| network.start(&mut cluster, at));
+    // After the second snapshot, no leader keeps the first entries for n3. The last ones reach it in batches.
+    let number = |cluster: &Cluster, at, field: &str| cluster.status(at)?[field].as_u64();
+    let (mut keys, mut first) = (0, None);
+    wait_for("two snapshots and entries after them", || {
+        put(&cluster, keys);
+        keys += 1;
+        let leader = cluster.leader()?;
+        let base = number(&cluster, leader, "base").filter(|base| *base > 0)?;
+        (base > *first.get_or_insert(base) + 20 && number(&cluster, leader, "last")? > base + 10)
+            .then_some(())
+    });
+    network.start(&mut cluster, 2);
+    wait_for("all keys at n3", || (number(&cluster, 2, "keys")? == keys).then_some(()));
+    wait_for_readyz(&cluster, 2, 200, "ok");
+    let metrics = cluster.get(2, "/metrics").unwrap().body;
+    assert!(metrics.contains("raftlab_snapshot_installed_total 1"), "{metrics}");
+    // IPv6 and UDP add 48 bytes.
+    assert!((1000..=1500 - 48).contains(&network.longest()), "{}", network.longest());
+
+    cluster.kill(2);
+    network.start(&mut cluster, 2);
+    wait_for("all keys after a restart", || (number(&cluster, 2, "keys")? == keys).then_some(()));
+}
+
+#[test]
+fn a_follower_far_behind_is_not_ready() {
+    let cluster = Cluster::start("behind", &["--chaos"]);
+    put(&cluster, 0);
+    let follower = (cluster.wait_for_leader() + 1) % 3;
+    wait_for_readyz(&cluster, follower, 200, "ok");
+    let inject = |fault| cluster.post(follower, "/v1/chaos", &json!(fault).to_string()).unwrap().status;
+    assert_eq!(inject(ChaosRequest::Disk { disk: DiskFault { stall: true, ..DiskFault::default() } }), 200);
+    put(&cluster, 1);
+    wait_for_readyz(&cluster, follower, 503, "has not caught up");
+    assert_eq!(inject(ChaosRequest::Heal), 200);
+    wait_for_readyz(&cluster, follower, 200, "ok");
+}
+
+#[test]
+fn a_server_that_was_removed_while_it_was_down_is_told() {
+    let mut cluster = Cluster::start("removed", &[]);
+    put(&cluster, 0);
+    cluster.kill(2);
+    let remove = raftlab_node::api::MemberRequest::Remove { server: "n3".into() };
+    cluster.request("/v1/members", &json!(remove).to_string());
+    cluster.start_one(2);
+    wait_for_readyz(&cluster, 2, 503, "was removed");
+}

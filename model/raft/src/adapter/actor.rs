@@ -1,0 +1,86 @@
+//! A server as a stateright actor. This only converts between stateright's types and [`ServerActor::react`].
+
+use std::borrow::Cow;
+
+use raftlab_core::{Message, NodeId};
+use stateright::actor::{Actor, Id, Out, model_timeout};
+
+use super::ServerActor;
+use crate::event::{Event, Fault, Tick};
+use crate::server::Server;
+
+/// Name of the stateright choice that injects faults.
+const FAULT: &str = "fault";
+
+/// Returns the server that an actor represents. stateright counts actors from 0, Raft names servers from 1.
+pub fn node(id: Id) -> NodeId {
+    NodeId(usize::from(id) as u64 + 1)
+}
+
+/// Returns the actor that represents a server.
+pub fn actor_id(node: NodeId) -> Id {
+    Id::from(usize::try_from(node.0).unwrap_or(usize::MAX).wrapping_sub(1))
+}
+
+impl ServerActor {
+    /// Handles an event, and passes the resulting messages, timers and possible faults to stateright through `out`.
+    ///
+    /// Sets timers and choices only when they change, and touches the state only when it changes. The checker can
+    /// then recognise an event without effect.
+    fn handle(&self, state: &mut Cow<Server>, event: &Event, out: &mut Out<Self>) {
+        let (after, done) = self.react(state, event);
+        for (to, message) in done.sent {
+            out.send(actor_id(to), message);
+        }
+        let is_changed = after != **state;
+        if !is_changed && matches!(event, Event::Deliver { .. }) {
+            return;
+        }
+        let (was, now) = (self.armed(state), self.armed(&after));
+        let fired = |tick: &Tick| *event == Event::Tick(*tick);
+        for tick in now.iter().filter(|tick| !was.contains(tick) || fired(tick)) {
+            out.set_timer(*tick, model_timeout());
+        }
+        for tick in was.iter().filter(|tick| !now.contains(tick) && !fired(tick)) {
+            out.cancel_timer(*tick);
+        }
+        let faults = self.faults(&after);
+        if faults != self.faults(state) || matches!(event, Event::Fault(_)) {
+            out.choose_random(FAULT, faults);
+        }
+        if is_changed {
+            *state.to_mut() = after;
+        }
+    }
+}
+
+impl Actor for ServerActor {
+    type Msg = Message;
+    type Timer = Tick;
+    type State = Server;
+    type Storage = ();
+    type Random = Fault;
+
+    fn on_start(&self, _id: Id, _storage: &Option<()>, out: &mut Out<Self>) -> Server {
+        let server = self.start();
+        self.armed(&server).into_iter().for_each(|tick| out.set_timer(tick, model_timeout()));
+        out.choose_random(FAULT, self.faults(&server));
+        server
+    }
+
+    fn on_msg(&self, _id: Id, state: &mut Cow<Server>, src: Id, message: Message, out: &mut Out<Self>) {
+        self.handle(state, &Event::Deliver { from: node(src), message }, out);
+    }
+
+    fn on_timeout(&self, _id: Id, state: &mut Cow<Server>, tick: &Tick, out: &mut Out<Self>) {
+        self.handle(state, &Event::Tick(*tick), out);
+    }
+
+    fn on_random(&self, _id: Id, state: &mut Cow<Server>, fault: &Fault, out: &mut Out<Self>) {
+        self.handle(state, &Event::Fault(*fault), out);
+    }
+
+    fn name(&self) -> String {
+        self.config.id().to_string()
+    }
+}

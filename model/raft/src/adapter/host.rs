@@ -1,0 +1,355 @@
+//! The host of the model: it passes an event to the core's `Driver`, and carries out the output on a simulated disk,
+//! network and state machine. The order of all this is the driver's, as in real servers.
+
+use std::convert::Infallible;
+use std::fmt;
+
+use raftlab_core::{
+    Apply, Batch, Body, Chunk, Effects, Index, Input, Message, NodeId, Output, Payload, Raft, ReadId, Round,
+    Span, Time, Timer, Write,
+};
+
+use super::{ServerActor, StepOutput};
+use crate::bounds::Disk;
+use crate::event::{Event, Tick};
+use crate::host_bug::{self, HostBug};
+use crate::property::{self, CoreStep};
+use crate::server::{Clock, Group, Server, StepViolation};
+use crate::{snapshot, state_machine};
+
+/// Maximum number of core inputs that one event may cause before it counts as an endless loop. A correct core needs one
+/// for each write.
+const INPUTS_MAX: u32 = 100;
+
+/// A step in progress.
+pub(super) struct Step<'a> {
+    pub(super) actor: &'a ServerActor,
+    pub(super) server: Server,
+    pub(super) done: StepOutput,
+    /// Number of core inputs in this step so far, counted to detect an endless loop.
+    inputs: u32,
+    /// First violation found during this step: a broken contract between core and host, or endless growth.
+    pub(super) broken: Option<StepViolation>,
+}
+
+/// Events as inputs of the core.
+impl<'a> Step<'a> {
+    pub(super) fn new(actor: &'a ServerActor, server: Server) -> Step<'a> {
+        Step { actor, server, done: StepOutput::default(), inputs: 0, broken: None }
+    }
+
+    pub(super) fn handle(&mut self, event: &Event) {
+        let before = (self.server.group != Group::None).then(|| self.server.driver.clone());
+        match event {
+            Event::Deliver { from, message } => self.deliver(*from, message.clone()),
+            Event::Tick(tick) => self.tick(*tick),
+            Event::Fault(fault) => self.fail(*fault),
+        }
+        // An input without effect does not count towards a group: otherwise no message would ever be dead.
+        if before.is_some_and(|before| before != self.server.driver) {
+            self.server.group = if self.server.group == Group::Empty { Group::Started } else { Group::None };
+        }
+        if self.server.group == Group::None {
+            self.carry_out();
+        }
+        let is_event = *event != Event::Tick(Tick::Clock);
+        if is_event && self.actor.bug() == Some(HostBug::NowSampledBeforeReceive) {
+            self.server.clock.sampled = self.server.clock.now;
+        }
+        let Server { driver, writing, ghosts, received, .. } = &mut self.server;
+        assert_eq!(driver.writing(), writing.as_ref().map(Batch::writes), "driver and disk disagree");
+        driver.order_by_receiver();
+        received.drop_unless_incoming(driver.raft());
+        // Recording leadership once per event is enough: no single event both elects a leader and deposes it.
+        ghosts.note_leadership(driver.raft());
+    }
+
+    fn tick(&mut self, tick: Tick) {
+        match tick {
+            Tick::Election => self.step(Input::Timeout(Timer::Election)),
+            Tick::Heartbeat => self.step(Input::Timeout(Timer::Heartbeat)),
+            Tick::Retry => self.retry(),
+            Tick::Announce => self.step(Input::Timeout(Timer::Commit)),
+            Tick::Contact => self.step(Input::Timeout(Timer::LeaderContact)),
+            Tick::Quorum => self.step(Input::Timeout(Timer::Quorum)),
+            Tick::Transfer(to) => self.step(Input::Transfer(to)),
+            Tick::Abandon => self.step(Input::Timeout(Timer::Transfer)),
+            Tick::Change(requested) => self.step(Input::Reconfigure(requested.change())),
+            Tick::Compact => {
+                let through = self.server.saving.take().unwrap_or(self.server.applied);
+                self.step(snapshot::take(self.server.raft(), through));
+            }
+            Tick::Store => self.finish_storing(),
+            Tick::FailSnapshot => self.fail_snapshot(),
+            Tick::Propose => self.propose(),
+            Tick::Resend(place) => self.resend(place),
+            Tick::Read(Index(known)) => self.step(Input::Read(ReadId(known))),
+            Tick::Clock => self.clock(),
+            Tick::Sync => self.sync(),
+            Tick::Group => self.server.group = Group::Empty,
+            Tick::Grant => self.grant(),
+        }
+    }
+
+    fn deliver(&mut self, from: NodeId, mut message: Message) {
+        if let Some(bug) = self.actor.bug() {
+            bug.corrupt_message(self.server.raft(), &mut message);
+            if bug.postpones(from, self.server.raft(), &message) {
+                self.server.postponed = Some((from, message));
+                return;
+            }
+            if bug == HostBug::TruncateAppendTorn {
+                let replaces = host_bug::replaces(&self.server.disk, &message);
+                self.server.postponed = replaces.then(|| (from, message.clone()));
+            }
+        }
+        self.receive(from, message);
+    }
+
+    fn receive(&mut self, from: NodeId, message: Message) {
+        let before = self.actor.bug().map(|bug| (bug, self.server.raft().clone(), message.clone()));
+        self.step(Input::Receive { from, message });
+        if let Some((bug, before, message)) = before {
+            self.inject_acknowledgements(bug, &before, Some(&(from, message)));
+        }
+    }
+
+    /// Fires the retry timers of all followers. A retry changes no state, so a single one equals all of them with the
+    /// other messages lost.
+    fn retry(&mut self) {
+        let timers = self.server.raft().timers().filter(|timer| matches!(timer, Timer::Retry(_)));
+        for timer in timers.collect::<Vec<_>>() {
+            self.step(Input::Timeout(timer));
+        }
+    }
+
+    /// Grants a vote that a host bug checked earlier, even if this server's log has grown since.
+    fn grant(&mut self) {
+        let Some((from, mut message)) = self.server.postponed.take() else { return };
+        if let Body::RequestVote { last, .. } = &mut message.body {
+            *last = self.server.raft().log().last().max(*last);
+        }
+        self.receive(from, message);
+    }
+
+    fn propose(&mut self) {
+        let (next, end) = (self.server.proposed + 1, self.server.raft().log().last());
+        let value = state_machine::value(self.server.raft().id(), next);
+        self.step(Input::Propose(value));
+        if self.server.raft().log().last() != end {
+            self.server.proposed = next;
+        }
+    }
+
+    /// Proposes the command at index `place` of the log again, as a client that retries does. To Raft, a retry is a
+    /// command like any other.
+    fn resend(&mut self, place: Index) {
+        let entries = self.server.observed().entries().into_owned();
+        let entry = entries.into_iter().find(|entry| entry.id.index == place);
+        if let Some(Payload::Command(command)) = entry.map(|entry| entry.payload) {
+            self.step(Input::Propose(command));
+        }
+    }
+
+    /// Advances the clock by one tick, and fires the leader-contact timer if it is due.
+    ///
+    /// A real timer may fire later. That has the same effect as a vote request that arrives later, which the network
+    /// already allows.
+    fn clock(&mut self) {
+        self.server.clock.now += 1;
+        if self.server.clock.now == self.server.clock.due {
+            self.server.clock.due = 0;
+            self.step(Input::Timeout(Timer::LeaderContact));
+        }
+    }
+
+    /// Finishes the batch that the disk is writing.
+    fn sync(&mut self) {
+        let Some(batch) = self.server.writing.take() else { return };
+        let before = self.actor.bug().map(|bug| (bug, self.server.raft().clone()));
+        let Ok(confirmation) = batch.write(|writes| {
+            for write in writes {
+                self.write(write);
+            }
+            Ok::<(), Infallible>(())
+        });
+        self.step(confirmation);
+        if let Some((bug, before)) = before {
+            self.inject_acknowledgements(bug, &before, None);
+        }
+    }
+
+    fn finish_storing(&mut self) {
+        if let Some(completed) = self.server.received.complete() {
+            self.step(completed);
+        }
+    }
+
+    /// Gives up the snapshot that the server is storing, or else the one that it is taking.
+    fn fail_snapshot(&mut self) {
+        if let Some(failed) = self.server.received.fail() {
+            self.step(failed);
+        } else if self.server.saving.take().is_some() {
+            self.server.driver.snapshot_failed();
+        }
+    }
+
+    /// Passes `input` to the driver, with the time that the host believes it is, and checks the step of the core.
+    pub(super) fn step(&mut self, input: Input) {
+        if self.goes_on_for_ever(&input) {
+            return;
+        }
+        let (actor, now) = (self.actor, self.now());
+        let (before, given) = (self.server.raft().clone(), input.clone());
+        let (mut restart, mut early) = (Vec::new(), None);
+        self.server.driver.step_observed(now, input, |raft, effects| {
+            let step = CoreStep::new(Some((&before, &given)), raft, effects);
+            self.broken = self.broken.take().or_else(|| property::broken_interface(actor.focus, &step));
+            restart.clone_from(&effects.restart);
+            early = actor.bug().map(|bug| (bug, effects.clone()));
+        });
+        self.restart_contact(&restart);
+        if let Some((bug, effects)) = early.filter(|_| actor.bounds.disk == Disk::Buffered) {
+            self.release_early(bug, effects);
+        }
+    }
+
+    fn now(&self) -> Time {
+        let Clock { now, sampled, .. } = self.server.clock;
+        let samples_early = self.actor.bug() == Some(HostBug::NowSampledBeforeReceive);
+        Time(u64::from(if samples_early { sampled } else { now }))
+    }
+
+    /// Restarts the leader-contact timer if `restart` names it and the server has a clock.
+    ///
+    /// The timer runs for the minimum election timeout, and at least as long as the server's lease promise.
+    pub(super) fn restart_contact(&mut self, restart: &[Timer]) {
+        let raft = self.server.raft();
+        let lease = raft.config().lease().or(self.actor.bounds.lease());
+        if let Some(lease) = lease.filter(|_| restart.contains(&Timer::LeaderContact)) {
+            let ticks = u32::try_from(lease.promise.max(raft.promise()).0).unwrap_or(u32::MAX);
+            self.server.clock.due = self.server.clock.now.saturating_add(ticks);
+        }
+    }
+
+    /// Counts one more core input for this event. Returns whether there were so many that only an endless repetition can
+    /// explain it, which is then a violation of [`NO_GROWTH`](property::NO_GROWTH).
+    fn goes_on_for_ever(&mut self, what: &dyn fmt::Debug) -> bool {
+        self.inputs += 1;
+        if self.inputs > INPUTS_MAX {
+            self.report_growth(format!("an event at {} never ends: {what:?}", self.server.raft()));
+        }
+        self.inputs > INPUTS_MAX
+    }
+
+    fn report_growth(&mut self, why: String) {
+        if self.actor.judges_growth() {
+            self.broken.get_or_insert(StepViolation { property: property::NO_GROWTH, why });
+        }
+    }
+}
+
+/// The driver's output.
+impl Step<'_> {
+    /// Carries out what the driver asks for, until it asks for nothing more. An atomic disk finishes at once.
+    pub(super) fn carry_out(&mut self) {
+        let mut inputs = None;
+        while inputs.replace(self.inputs) != Some(self.inputs) && self.inputs <= INPUTS_MAX {
+            // A client whose read is refused asks another server, which the model allows at any time.
+            let Output { messages, batch, apply, refused: _, chunks_to_send, chunks_to_store } =
+                self.server.driver.output();
+            self.send(messages.into_iter().chain(chunks_to_send.iter().map(snapshot::read)));
+            self.apply(apply);
+            self.server.writing = self.server.writing.take().or(batch);
+            if self.actor.bounds.disk == Disk::Atomic {
+                self.sync();
+            }
+            for chunk in &chunks_to_store {
+                self.store(chunk);
+            }
+        }
+    }
+
+    fn send(&mut self, messages: impl IntoIterator<Item = (NodeId, Message)>) {
+        for (to, mut message) in messages {
+            if let Some(bug) = self.actor.bug() {
+                bug.forge_message(self.server.raft(), &mut message);
+            }
+            self.done.sent.push((to, message));
+        }
+    }
+
+    fn apply(&mut self, mut work: Vec<Apply>) {
+        let (server, bug) = (&mut self.server, self.actor.bug());
+        if bug == Some(HostBug::AnswersBeforeApply) {
+            work.sort_by_key(|apply| !matches!(apply, Apply::Read(_)));
+        }
+        let skips = bug == Some(HostBug::CommittedTakenForApplied);
+        for apply in work {
+            match apply {
+                Apply::Restore(snapshot) => server.restore(&snapshot, self.actor.machine(), bug),
+                Apply::Entry(entry) if skips && entry.id.index <= server.applied => {}
+                Apply::Entry(entry) => server.apply(&[entry], bug),
+                Apply::Read(read) => server.answer(read),
+                Apply::TakeSnapshot(through) => server.saving = Some(through),
+            }
+        }
+    }
+
+    /// Stores a chunk. The last one must be synced, which takes another event unless the disk is atomic.
+    fn store(&mut self, chunk: &Chunk) {
+        for stored in self.server.received.add(chunk).into_iter().flatten() {
+            self.step(stored);
+        }
+        if self.actor.bounds.disk == Disk::Atomic {
+            self.finish_storing();
+        }
+    }
+
+    /// Applies a write to the disk, as recovery would replay it. A host bug may change or drop the write.
+    pub(super) fn write(&mut self, write: &Write) {
+        let written = match self.actor.bug() {
+            Some(bug) => bug.disk_write(write),
+            None => Some(write.clone()),
+        };
+        if let Some(write) = written {
+            let before = self.server.disk.clone();
+            self.server.disk.apply(&write);
+            if self.server.disk == before && self.actor.bug().is_none() {
+                self.report_growth(format!("{} rewrites data already on disk: {write}", self.server.raft()));
+            }
+            self.done.written.push(write);
+        }
+    }
+}
+
+/// Host bugs.
+impl Step<'_> {
+    /// Delivers acknowledgements that were never sent, if a host bug makes the leader believe in them.
+    fn inject_acknowledgements(&mut self, bug: HostBug, before: &Raft, heard: Option<&(NodeId, Message)>) {
+        let message = heard.map(|(_, message)| message);
+        let Some(forged) = bug.injected_reply(before, self.server.raft(), message) else { return };
+        let from_all = !before.is_leader();
+        let peers: Vec<_> = self.server.raft().peers().collect();
+        for peer in peers.into_iter().filter(|peer| from_all || heard.is_some_and(|(from, _)| from == peer)) {
+            let body = Body::AppendReply { answer: forged, round: Round::default(), promise: Span(0) };
+            let message = Message { term: self.server.raft().term(), body };
+            self.step(Input::Receive { from: peer, message });
+        }
+    }
+
+    /// Sends messages or confirms writes before the disk has synced, if `bug` makes that mistake.
+    fn release_early(&mut self, bug: HostBug, effects: Effects) {
+        let is_confirmed = bug.confirms_early(effects.writes());
+        let has_to_wait = !effects.writes().is_empty() || self.server.writing.is_some();
+        let Ok(outbox) = effects.persist(|_| Ok::<(), Infallible>(()));
+        self.send(
+            outbox.messages.into_iter().filter(|(_, message)| has_to_wait && bug.leaves_early(message)),
+        );
+        if let Some(persisted) = outbox.persisted.filter(|_| is_confirmed) {
+            let (now, mut follows) = (self.now(), Effects::default());
+            self.server.driver.confirm_early(now, persisted, |_, effects| follows = effects.clone());
+            self.release_early(bug, follows);
+        }
+    }
+}

@@ -1,0 +1,74 @@
+//! Properties of flow control. Safety does not need them, but a leader that violates them floods its followers, or stalls.
+
+use raftlab_core::{Body, Entry, Flow, Index, Input, Raft};
+
+use super::{CheckResult, CoreStep};
+
+/// Checks that a leader counts exactly the entries that a follower has not acknowledged, and sends entries and chunks
+/// only while the window is open.
+pub fn windows_are_respected(step: &CoreStep) -> CheckResult {
+    let raft = step.raft;
+    for (peer, progress) in raft.all_progress() {
+        let unacknowledged = |last| size_between(raft, progress.match_index, last);
+        // Number of bytes that were on their way when the last message with data left.
+        let before_last = match progress.flow {
+            Flow::Probe => None,
+            Flow::Replicate { in_flight } => {
+                let size = unacknowledged(progress.next_index.prev());
+                if in_flight != size {
+                    return Err(format!(
+                        "{raft} counts {in_flight} bytes on their way to {peer}, but there are {size}"
+                    ));
+                }
+                step.sent.iter().rev().find_map(|(to, message)| match &message.body {
+                    Body::AppendEntries { prev, entries, .. } if *to == peer && !entries.is_empty() => {
+                        Some(unacknowledged(prev.index))
+                    }
+                    _ => None,
+                })
+            }
+            Flow::Snapshot { held, .. } => {
+                let last =
+                    step.effects.chunks_to_send.iter().rfind(|chunk| chunk.to == peer && chunk.length > 0);
+                last.map(|chunk| chunk.offset.saturating_sub(held))
+            }
+        };
+        let limit = raft.config().limits().window_bytes_max;
+        if let Some(bytes) = before_last.filter(|bytes| *bytes >= limit || !progress.window.is_open(*bytes)) {
+            return Err(format!(
+                "{raft} sends more to {peer}, although {bytes} unacknowledged bytes fill its window"
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Checks that a compaction costs no follower a snapshot if the leader may keep the entries that it lacks, and that the
+/// leader keeps no more than it may.
+pub fn needed_entries_are_kept(step: &CoreStep) -> CheckResult {
+    let (raft, Some(before), Some(Input::Compact { through, .. })) = (step.raft, step.before, step.input)
+    else {
+        return Ok(());
+    };
+    let limit = raft.config().limits().kept_bytes;
+    if size_between(raft, Index(0), raft.log().base().index) > limit {
+        return Err(format!("{raft} keeps more than {limit} bytes behind its snapshot"));
+    }
+    for (peer, progress) in raft.all_progress() {
+        let matched = progress.match_index;
+        let is_near =
+            matched >= before.log().base().index && size_between(before, matched, *through) <= limit;
+        if is_near && matches!(progress.flow, Flow::Snapshot { .. }) {
+            return Err(format!(
+                "{raft} needs a snapshot for {peer}, which lacks only the entries after {matched}"
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Returns the size of the entries after `low` up to `high` that a leader has, in its log or behind its snapshot.
+fn size_between(raft: &Raft, low: Index, high: Index) -> u64 {
+    let entries = raft.kept().into_iter().chain([raft.log()]).flat_map(raftlab_core::Log::entries);
+    entries.filter(|entry| low < entry.id.index && entry.id.index <= high).map(Entry::size).sum()
+}

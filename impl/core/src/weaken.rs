@@ -203,8 +203,8 @@ impl Raft {
         if next == Some(self.term) { index } else { Index(0) }
     }
 
-    /// Replaces the settings, for a checker that continues from the state of a running cluster. Windows start anew, and
-    /// entries on their way count with the sizes that they have now.
+    /// Replaces the settings, for a checker that continues from the state of a running cluster. Resets each window,
+    /// and counts the bytes in flight again, because the checker may have replaced commands by shorter ones.
     #[must_use]
     pub fn with_config(self, config: Arc<Config>) -> Raft {
         let mut raft = Raft { config, ..self };

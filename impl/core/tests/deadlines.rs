@@ -1,4 +1,4 @@
-//! When the timers of a driver are due.
+//! Deadlines of a driver's timers.
 
 use raftlab_core::{
     Body, Driver, Durable, Features, Index, Input, LogId, Message, Options, Round, Span, Term, Time, Timer,

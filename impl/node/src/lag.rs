@@ -1,4 +1,4 @@
-//! Whether a server keeps up with its leader.
+//! Replication lag of a server, measured in time.
 //!
 //! A number of entries would say little: a thousand are a moment under load, and hours without. So a server is *behind*
 //! unless it knows that it has applied what its leader had committed an election timeout ago. A server that has just

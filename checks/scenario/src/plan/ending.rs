@@ -37,7 +37,7 @@ pub enum Check {
     LostTimeoutNow,
     /// A transfer to a server that is cut off is replaced by another one.
     SecondTransfer,
-    /// A server is removed, and goes on running. It must fall silent.
+    /// A server is removed, but its process still runs. It must stop sending messages.
     RemovedServer,
     /// A follower is 25 ms away. It must keep up, and carry the load at once when the near ones fail (D 10.2.2).
     DistantFollower,

@@ -25,9 +25,9 @@ const WAIT_BYTES_MIN: u64 = 64 << 20;
 /// Moment at which a [`Driver`] asks for a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Compaction {
-    /// When the entries since the last snapshot have a third of its size, and at least this many bytes.
+    /// Size-based compaction: the log has grown by a third of the last snapshot's size, and by at least this many bytes.
     Bytes(u64),
-    /// After this many entries, whatever their size.
+    /// Count-based compaction: the log has grown by this many entries, whatever their size.
     Entries(u64),
 }
 

@@ -1,4 +1,4 @@
-//! What a [`Driver`](super::Driver) asks its host to do.
+//! Output of a [`Driver`](super::Driver): the work that its host must do.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;

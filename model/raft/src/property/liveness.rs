@@ -93,7 +93,8 @@ impl Schedule {
         let mut ends = Vec::new();
         for phase in self.phases {
             run.timeline.push(format!("{} phase {}", run.now, ends.len() + 1));
-            if let Err(why) = run.run_phase(phase) {
+            let result = if ends.is_empty() { run.run_phase(phase) } else { run.run_later_phase(phase) };
+            if let Err(why) = result {
                 return Err((why, run.timeline));
             }
             ends.push(run.rafts().cloned().collect());

@@ -1,6 +1,7 @@
 //! A schedule in progress: the drivers of all servers, with a clock, a network and disks that obey a [`Phase`].
 
-use std::collections::VecDeque;
+use std::cell::RefCell;
+use std::collections::{HashMap, VecDeque};
 use std::convert::Infallible;
 
 use raftlab_core::{Apply, Batch, Driver, Input, Message, NodeId, Output, Raft, Role, Term, Time, Timer};
@@ -15,8 +16,16 @@ const ELECTION_TIMEOUTS: u64 = 7;
 /// Number of deliveries within one tick after which the schedule reports an endless exchange of messages.
 const DELIVERIES_MAX: u32 = 10_000;
 
+/// Maximum number of phases whose result a thread remembers.
+const REMEMBERED_MAX: usize = 1024;
+
+thread_local! {
+    /// Runs after a phase, by the address of the phase and the run before it. Their timelines have only that phase.
+    static REMEMBERED: RefCell<HashMap<(usize, Run), (Run, CheckResult)>> = RefCell::default();
+}
+
 /// A schedule in progress.
-#[derive(Clone)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) struct Run {
     hosts: Vec<Host>,
     in_flight: VecDeque<(NodeId, NodeId, Message)>,
@@ -30,7 +39,7 @@ pub(super) struct Run {
 }
 
 /// A server without its ghost variables, which would keep a run from ever repeating itself.
-#[derive(Clone, PartialEq)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 struct Host {
     driver: Driver,
     /// Batch that the disk is writing. Only a stalled disk does not finish at once.
@@ -61,6 +70,26 @@ impl Run {
     /// Returns the cores.
     pub(super) fn rafts(&self) -> impl Iterator<Item = &Raft> {
         self.hosts.iter().map(|host| host.driver.raft())
+    }
+
+    /// Runs a phase other than the first. That has led most states of a search to the same few runs, so the result is
+    /// remembered.
+    pub(super) fn run_later_phase(&mut self, phase: &'static Phase) -> CheckResult {
+        let earlier = std::mem::take(&mut self.timeline);
+        let result = REMEMBERED.with_borrow_mut(|remembered| {
+            if remembered.len() == REMEMBERED_MAX {
+                remembered.clear();
+            }
+            let key = (std::ptr::from_ref(phase).addr(), self.clone());
+            let (after, result) = remembered.entry(key).or_insert_with(|| {
+                let result = self.run_phase(phase);
+                (self.clone(), result)
+            });
+            self.clone_from(after);
+            result.clone()
+        });
+        self.timeline.splice(..0, earlier);
+        result
     }
 
     pub(super) fn run_phase(&mut self, phase: &Phase) -> CheckResult {

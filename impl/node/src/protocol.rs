@@ -43,7 +43,7 @@ pub const FLAGS: [(&str, &str, &str); 10] = [
         "snapshot-bytes",
         "SIZE",
         "Take a snapshot when the log has grown by a third of the last snapshot's size, and at least by this much \
-         [default: 16MiB]",
+         [default: 64MiB]",
     ),
     (
         "snapshot-count",
@@ -98,7 +98,7 @@ impl Default for Protocol {
             check_quorum: true,
             reads: Reads::Index,
             drift: 0.1,
-            compaction: Some(Compaction::Bytes(16 << 20)),
+            compaction: Some(Compaction::Bytes(64 << 20)),
             mtu: None,
             disk_io: DiskIo::Parallel,
         }

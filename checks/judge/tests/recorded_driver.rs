@@ -27,7 +27,7 @@ impl RecordedDriver {
         observer.before_recovery(&config, disk_io, &disk);
         let options = Options { disk_io, ..Options::default() };
         let driver = Driver::start_observed(config, disk, options, Time(0), |raft, effects| {
-            observer.after_step(raft, effects)
+            observer.after_step(raft, effects);
         });
         RecordedDriver { driver, observer: Box::new(observer), journal }
     }

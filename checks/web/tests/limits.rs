@@ -22,7 +22,7 @@ fn a_session_is_limited_by_its_steps_whatever_causes_them() {
     }
 }
 
-/// No answer arrives, so the leader sends a large entry, or many entries, again and again.
+/// No answer arrives, so the leader repeats its probe. That has one large entry, or as many small ones as fit into a packet.
 #[test]
 fn a_session_is_limited_by_the_size_of_its_messages() {
     let up = "up 3 --heartbeat-interval 5ms --check-quorum false";

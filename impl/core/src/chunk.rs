@@ -35,8 +35,8 @@ pub struct Chunk {
     pub data: Arc<[u8]>,
 }
 
-/// Request to read a part of this server's snapshot, and to send it. If the host cannot read it, for example because a
-/// newer snapshot has replaced it, it sends nothing.
+/// Request to read a part of this server's snapshot, and to send it. If a newer snapshot has replaced it meanwhile, the
+/// host may send nothing.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 pub struct ChunkToSend {
     /// Receiver.

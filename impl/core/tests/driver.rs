@@ -7,7 +7,7 @@ use raftlab_core::{
     Message, NodeId, Options, ReadId, Round, Span, Term, Time, Timer, Voters,
 };
 
-use crate::cluster::{Cluster, N1, N2, at, committed, config, deliver, drain, step, written};
+use crate::cluster::{Cluster, N1, N2, at, committed, config, deliver, drain, step, timed, written};
 
 fn cluster() -> Cluster {
     Cluster::new(Options::default())
@@ -209,5 +209,36 @@ fn a_durable_state_machine_gets_only_what_it_has_not_applied() {
         assert_eq!(matches!(work[0], Apply::Restore(_)), is_restored, "{applied}: {work:?}");
         assert!(committed(&work).iter().map(|id| id.index.0).eq(first..=5), "{applied}: {work:?}");
         assert_eq!(work.last(), Some(&Apply::TakeSnapshot(Index(5))));
+    }
+}
+
+#[test]
+fn a_snapshot_waits_for_a_follower_only_while_that_answers() {
+    let mut cluster = Cluster::new(Options { compaction: Some(Compaction::Entries(2)), ..timed() });
+    cluster.followers.remove(&NodeId(3));
+    let takes_snapshot = |cluster: &mut Cluster| {
+        (0..2).for_each(|_| _ = cluster.propose(b"a"));
+        cluster.settle().iter().any(|work| matches!(work, Apply::TakeSnapshot(_)))
+    };
+    assert!(takes_snapshot(&mut cluster));
+    cluster.step(Input::Compact { through: Index(3), length: 1, reference: [].into() });
+    assert!(!takes_snapshot(&mut cluster), "n3 lacks entries from before the snapshot");
+    cluster.now = Time(1_000_000);
+    assert!(takes_snapshot(&mut cluster), "n3 has been silent for an election timeout");
+}
+
+#[test]
+fn a_transfer_replaces_the_one_before() {
+    for (second, told) in [(N2, vec![N2]), (N1, vec![])] {
+        let mut cluster = cluster();
+        cluster.step(Input::Transfer(NodeId(3)));
+        cluster.sent();
+        cluster.step(Input::Transfer(second));
+        cluster.step(Input::Timeout(Timer::Heartbeat));
+        let mut sent = cluster.sent();
+        sent.retain(|(_, message)| message.body == Body::TimeoutNow);
+        sent.dedup();
+        assert!(sent.iter().map(|(to, _)| *to).eq(told), "{sent:?}");
+        assert_eq!(matches!(cluster.propose(b"a"), Some(Answer::Proposed(_))), second == N1);
     }
 }

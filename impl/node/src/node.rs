@@ -48,12 +48,18 @@ pub const UNCOMMITTED_MAX: u64 = 16_384;
 /// leader would otherwise start again at once, and without end.
 const FULL_DISK_PAUSE: u64 = 10;
 
+/// Maximum number of entries that are applied for one [`Output`]. After a restart, the whole log waits to be applied, and
+/// heartbeats must not wait for that.
+pub const APPLIED_AT_ONCE: usize = 4096;
+
 /// Server that is driven by a host.
 #[derive(Debug)]
 pub struct Node {
     driver: Driver,
     timing: Timing,
     store: Store,
+    /// Work that the driver has released for `store`, and that did not fit into the last output.
+    unapplied: VecDeque<Apply>,
     /// Stores from the leader's snapshots that the core has installed. Each replaces `store` when the log has recorded it.
     received: VecDeque<Store>,
     /// Time before which chunks of the leader's snapshot are dropped ([`FULL_DISK_PAUSE`]).
@@ -239,6 +245,7 @@ impl Node {
             driver,
             timing,
             store,
+            unapplied: VecDeque::new(),
             received: VecDeque::new(),
             paused_until: Time(0),
             observer,
@@ -255,6 +262,11 @@ impl Node {
     /// Returns the driver, which knows the timers and what waits for the disk.
     pub fn driver(&self) -> &Driver {
         &self.driver
+    }
+
+    /// Returns the time at which the host must call [`wake`](Node::wake) and [`output`](Node::output), even without an input.
+    pub fn next_due(&self) -> Option<Time> {
+        if self.unapplied.is_empty() { self.driver.next_due() } else { Some(Time(0)) }
     }
 
     /// Returns the core.
@@ -347,7 +359,9 @@ impl Node {
         if let Some(observer) = self.observer.as_mut().filter(|_| !output.is_empty()) {
             observer.output_taken();
         }
-        for apply in output.apply {
+        self.unapplied.extend(output.apply);
+        for _ in 0..APPLIED_AT_ONCE {
+            let Some(apply) = self.unapplied.pop_front() else { break };
             match apply {
                 Apply::Restore(snapshot) => self.restore(&snapshot),
                 Apply::Entry(entry) => self.apply(&entry),

@@ -39,8 +39,8 @@ pub enum PeersError {
     NoAddress(String),
     /// The address is invalid.
     #[error(
-        "`{address}` is not a valid address for {server}: write it as 127.0.0.1:7001 or raft-1.example:7001, with \
-         a port other than 0 and a host other than 0.0.0.0"
+        "`{address}` is not a valid address for {server}: write it as 127.0.0.1:7001, [::1]:7001 or \
+         raft-1.example:7001, with a port other than 0 and a host other than 0.0.0.0"
     )]
     Address {
         /// Server that the address was given for.

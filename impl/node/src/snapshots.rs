@@ -18,7 +18,9 @@ use raftlab_core::{
 use crate::disk::{Disk, File, Reader};
 use crate::kv::{RestoreError, Store, Summary};
 use crate::peers::Peers;
-use crate::wal::{Identity, OpenError, SEGMENT_BYTES, Wal, WriteError, snapshot_index, snapshot_name};
+use crate::wal::{
+    Identity, OpenError, SEGMENT_BYTES, Wal, WriteError, snapshot_index, snapshot_name, verify,
+};
 
 /// Number of bytes after which a snapshot file is synced. The log's syncs wait for the same disk, and would otherwise
 /// wait for the whole file.
@@ -26,6 +28,9 @@ const SYNC_BYTES: u64 = 2 << 20;
 
 /// Free space at which a large snapshot is given up, so that the log never finds the disk full because of it.
 const RESERVE_BYTES: u64 = 16 << 20;
+
+/// Directory in which a log is created from a backup, inside the data directory. It is renamed when it is complete.
+pub const RESTORING: &str = "log.tmp";
 
 /// Temporary names of the files that are being written.
 const TAKING: &str = "taking.tmp";
@@ -69,8 +74,11 @@ pub enum SnapshotInput {
 #[derive(Debug, thiserror::Error)]
 pub enum JobError {
     /// The disk failed, other than by being full.
-    #[error(transparent)]
+    #[error("the disk failed: {0}. Check the disk, and restart the server")]
     Disk(#[from] WriteError),
+    /// This server's own snapshot is damaged. Another leader must send its own.
+    #[error("a follower needs this server's snapshot, but {0}")]
+    Damaged(#[from] OpenError),
     /// The leader's snapshot does not contain a valid store.
     #[error("the leader has sent a snapshot that this server cannot use: {0}")]
     Invalid(#[from] RestoreError),
@@ -82,6 +90,8 @@ pub struct Snapshots<D: Disk> {
     disk: D,
     /// File that the leader's snapshot is written to.
     receiving: Option<Writer<D>>,
+    /// Snapshot whose file was checked since the last transfer began.
+    checked: Option<LogId>,
 }
 
 /// Snapshot file that is being written.
@@ -96,7 +106,7 @@ struct Writer<D: Disk> {
 impl<D: Disk> Snapshots<D> {
     /// Returns a runner for the directory of a log.
     pub fn new(disk: D) -> Snapshots<D> {
-        Snapshots { disk, receiving: None }
+        Snapshots { disk, receiving: None, checked: None }
     }
 
     /// Runs a job.
@@ -112,13 +122,7 @@ impl<D: Disk> Snapshots<D> {
                     taken.map_or(SnapshotInput::DiskFull(None), |input| SnapshotInput::Finished(input, None)),
                 )
             }
-            Job::Send(chunk) => {
-                let read = self.disk.read_at(&snapshot_name(chunk.snapshot.last), chunk.offset, chunk.length);
-                match read.ok().filter(|data| data.len() as u64 == chunk.length) {
-                    Some(data) => Done::Message(chunk.to, chunk.message(data.into())),
-                    None => Done::Nothing,
-                }
-            }
+            Job::Send(chunk) => Done::Message(chunk.to, chunk.message(self.read_chunk(&chunk)?.into())),
             Job::Receive(chunk, present) => self.receive(chunk, present.as_ref())?,
             Job::Remove(before) => {
                 let mut names = self.disk.names().map_err(WriteError::of("listing the directory"))?;
@@ -127,6 +131,21 @@ impl<D: Disk> Snapshots<D> {
                 removed.map(|()| Done::Nothing).map_err(WriteError::of("removing a snapshot"))?
             }
         })
+    }
+
+    /// Reads a chunk. Before the last one, checks the whole file: a follower must not complete a damaged snapshot.
+    fn read_chunk(&mut self, chunk: &ChunkToSend) -> Result<Vec<u8>, JobError> {
+        let ChunkToSend { snapshot, offset, length, .. } = chunk;
+        let name = snapshot_name(snapshot.last);
+        let data =
+            self.disk.read_at(&name, *offset, *length).map_err(WriteError::of(format!("reading {name}")))?;
+        let is_last = *length > 0 && offset + length == snapshot.length;
+        self.checked = self.checked.filter(|last| *last == snapshot.last && *offset > 0);
+        if is_last && self.checked.is_none() || data.len() as u64 != *length {
+            verify(&self.disk, snapshot)?;
+            self.checked = Some(snapshot.last);
+        }
+        Ok(data)
     }
 
     fn receive(&mut self, chunk: Chunk, present: Option<&Store>) -> Result<Done, JobError> {

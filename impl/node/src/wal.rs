@@ -11,7 +11,7 @@
 //! | `snapshot-<index>-<term>` | snapshot up to this entry |
 //! | `newest-<number>` | nothing: its name shows that this segment has existed |
 //! | `spare.tmp` | free space, prepared to become the next segment |
-//! | `*.tmp` | file that is still being written; the next start removes it |
+//! | `*.tmp` | file that is still being written, or an old segment that waits to be reused; the next start removes it |
 //!
 //! When a segment is full, the next one begins. A snapshot begins a new log, with a **checkpoint**: a segment that
 //! contains the term, the vote, and the snapshot's length and checksum. If only a few entries follow the snapshot, it
@@ -77,12 +77,15 @@ mod recover;
 mod segment;
 mod spare;
 
+use std::collections::BTreeMap;
+
 use raftlab_core::{Durable, Entry, LogId, Write};
 
 pub use self::damage::Damage;
 pub use self::error::{Identity, OpenError, Recovery, Torn, WriteError};
 pub use self::inspect::{Inspected, inspect};
 pub use self::recover::Record;
+pub(crate) use self::recover::verify;
 use self::recover::{Last, Recovered, Starts};
 use self::segment::{HEADER_BYTES, Header, UNFINISHED, marker_name, marker_number, segment_name};
 pub use self::segment::{segment_number, snapshot_index, snapshot_name};
@@ -99,6 +102,9 @@ const ROOM_BYTES: u64 = 1 << 20;
 
 /// A checkpoint copies the entries after its snapshot if they fit this many times into a segment.
 const COPIED_SHARE: u64 = 32;
+
+/// Free disk space, besides room for two snapshots, below which old segments are removed instead of reused.
+const AMPLE_BYTES: u64 = 1 << 30;
 
 /// Number of bytes of free space written at once.
 ///
@@ -128,8 +134,10 @@ pub struct Wal<D: Disk> {
     spare: Option<Spare<D::File>>,
     /// True if the disk was too full for a spare segment. The next attempt follows after a snapshot has freed space.
     is_disk_full: bool,
-    /// Segments that the last checkpoint has made unnecessary, and that are not removed yet.
-    obsolete: Vec<String>,
+    /// Number of bytes written to each earlier segment of full length, by its number.
+    finished: BTreeMap<u64, u64>,
+    /// Files of such segments that the last checkpoint has made unnecessary, with these bytes. They become spare segments.
+    reusable: Vec<(String, u64)>,
     failed: Option<WriteError>,
 }
 
@@ -182,7 +190,8 @@ impl<D: Disk> Wal<D> {
             frame: Vec::new(),
             spare: None,
             is_disk_full: false,
-            obsolete: Vec::new(),
+            finished: BTreeMap::new(),
+            reusable: Vec::new(),
             failed: None,
         };
         Ok(Opened { wal, durable, recovery })
@@ -237,17 +246,27 @@ impl<D: Disk> Wal<D> {
     }
 
     fn prepare_some(&mut self) -> std::io::Result<bool> {
-        if let Some(name) = self.obsolete.pop() {
-            return self.disk.remove(&name).map(|()| true);
+        let snapshot_bytes = self.durable.snapshot.as_ref().map_or(0, |snapshot| snapshot.length);
+        if !self.reusable.is_empty()
+            && self.disk.free_bytes()?.saturating_sub(AMPLE_BYTES) / 2 < snapshot_bytes
+        {
+            self.remove_reusable()?;
         }
         if self.is_disk_full {
             return Ok(false);
         }
         let spare = match &mut self.spare {
             Some(spare) => spare,
-            none => none.insert(Spare::create(&self.disk, self.segment_bytes)?),
+            none => none.insert(match self.reusable.pop() {
+                Some((name, written)) => Spare::recycle(&self.disk, &name, self.segment_bytes, written)?,
+                None => Spare::create(&self.disk, self.segment_bytes)?,
+            }),
         };
         spare.clean_some()
+    }
+
+    fn remove_reusable(&mut self) -> std::io::Result<()> {
+        self.reusable.drain(..).try_for_each(|(name, _)| self.disk.remove(&name))
     }
 
     /// Deletes the spare segment, so that its space is available for records.
@@ -330,10 +349,9 @@ impl<D: Disk> Wal<D> {
         self.continue_in(header, &bytes)
     }
 
-    /// Creates a checkpoint, and removes the segments that it does not need.
+    /// Creates a checkpoint, and retires the segments that it does not need.
     fn checkpoint(&mut self) -> Result<(), WriteError> {
         let (number, log) = (self.header.number + 1, &self.durable.log);
-        let (previous, written) = (self.header.clone(), self.at);
         let is_short =
             log.entries().iter().map(Entry::size).sum::<u64>() <= self.segment_bytes / COPIED_SHARE;
         let entries_from =
@@ -345,16 +363,24 @@ impl<D: Disk> Wal<D> {
         self.continue_in(header, &bytes)?;
         self.starts.forget_before(entries_from);
         self.starts.note(number, &writes);
-        if entries_from == number {
-            self.recycle(&previous, written)?;
-        }
-        let mut names = self.disk.names().map_err(WriteError::of("listing the directory"))?;
-        names.retain(|name| segment_number(name).is_some_and(|old| old < entries_from));
-        // Removing several large files would delay the batch. They wait for `prepare`, but only until the next checkpoint.
-        let may_wait = self.obsolete.is_empty() && !self.is_disk_full && self.segment_bytes > ROOM_BYTES;
-        self.obsolete = if may_wait { std::mem::take(&mut names) } else { Vec::new() };
-        remove(&self.disk, &names)?;
         self.is_disk_full = false;
+        self.retire_before(entries_from).map_err(WriteError::of("removing old segments"))
+    }
+
+    /// Keeps the segments before this number for reuse, or removes them if they are short. Those that were not reused since
+    /// the last checkpoint are more than the log needs, and are removed too.
+    fn retire_before(&mut self, first: u64) -> std::io::Result<()> {
+        self.remove_reusable()?;
+        for name in self.disk.names()? {
+            let Some(number) = segment_number(&name).filter(|number| *number < first) else { continue };
+            if let Some(written) = self.finished.remove(&number) {
+                let temporary = format!("{name}{UNFINISHED}");
+                self.disk.rename(&name, &temporary)?;
+                self.reusable.push((temporary, written));
+            } else {
+                self.disk.remove(&name)?;
+            }
+        }
         Ok(())
     }
 
@@ -371,16 +397,6 @@ impl<D: Disk> Wal<D> {
         }
     }
 
-    /// Turns a segment that is no longer needed into the spare segment, if there is none.
-    fn recycle(&mut self, previous: &Header, written: u64) -> Result<(), WriteError> {
-        if self.spare.is_none() && previous.len == self.segment_bytes {
-            let name = segment_name(previous.number);
-            let recycled = Spare::recycle(&self.disk, &name, previous.len, written);
-            self.spare = Some(recycled.map_err(WriteError::of(format!("recycling {name}")))?);
-        }
-        Ok(())
-    }
-
     /// Creates a segment that starts with `bytes`, and makes it the one to which later records are appended.
     fn continue_in(&mut self, header: Header, bytes: &[u8]) -> Result<(), WriteError> {
         let name = segment_name(header.number);
@@ -393,6 +409,9 @@ impl<D: Disk> Wal<D> {
             self.disk.open(&name).map_err(WriteError::of(format!("opening {name} for writing")))?
         };
         mark_newest(&self.disk, header.number)?;
+        if self.header.len == self.segment_bytes {
+            self.finished.insert(self.header.number, self.at);
+        }
         (self.header, self.at) = (header, bytes.len() as u64);
         Ok(())
     }

@@ -181,10 +181,8 @@ impl World {
         let running = || self.servers.iter().filter_map(|(id, server)| Some((*id, server.process.as_ref()?)));
         let is_free = |process: &Process| process.node.driver().accepts_input();
         let disk = running().filter_map(|(id, process)| Some((process.writing.as_ref()?.0, id))).min();
-        let timer = running()
-            .filter(|(_, p)| is_free(p))
-            .filter_map(|(id, p)| Some((p.node.driver().next_due()?, id)))
-            .min();
+        let timer =
+            running().filter(|(_, p)| is_free(p)).filter_map(|(id, p)| Some((p.node.next_due()?, id))).min();
         let due = [message_at, disk.map(|disk| disk.0), timer.map(|timer| timer.0)];
         let Some(at) = due.into_iter().flatten().min().filter(|at| *at <= until) else {
             self.now = until;
@@ -494,4 +492,19 @@ fn a_follower_that_catches_up_slowly_stays_behind() {
         world.process(NodeId(4)).node.is_behind()
     };
     assert_eq!([hear(0, 1, 2), hear(500, 2, 4), hear(501, 3, 4), hear(502, 4, 4)], [true, true, true, false]);
+}
+
+#[test]
+fn a_long_log_is_applied_in_parts() {
+    let (mut world, n4) = (World::new(1, DiskIo::Parallel), NodeId(4));
+    let count = node::APPLIED_AT_ONCE as u64 + 7;
+    let entry = |index| Entry { id: LogId::new(Term(1), Index(index)), payload: Payload::Noop };
+    let entries = (1..=count).map(entry).collect();
+    let body = Body::AppendEntries { prev: LogId::ZERO, entries, commit: Index(count), round: Round(0) };
+    let message = Message { term: Term(1), body };
+    world.step(n4, NodeInput::Core(Input::Receive { from: NodeId(1), message }));
+    world.disk_is_done(n4);
+    assert_eq!(world.process(n4).node.counters().applied, count - 7);
+    world.run(Span(1));
+    assert_eq!(world.process(n4).node.counters().applied, count);
 }

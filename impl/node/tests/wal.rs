@@ -438,6 +438,32 @@ fn a_segment_that_is_no_longer_needed_becomes_the_spare_one() {
 }
 
 #[test]
+fn old_segments_are_reused_until_the_next_checkpoint_and_then_removed() {
+    let disk = MemoryDisk::default();
+    let mut wal = open(&disk).unwrap().wal;
+    let files = || {
+        disk.names().unwrap().iter().filter(|name| name.starts_with("log-") || *name == "spare.tmp").count()
+    };
+    let append = |wal: &mut Wal<MemoryDisk>, indexes: std::ops::Range<u64>| {
+        for after in indexes {
+            while wal.prepare().unwrap() {}
+            wal.write(&[log(1, after, &[1500])]).unwrap();
+        }
+    };
+    wal.write(&[vote(1)]).unwrap();
+    append(&mut wal, 0..12);
+    write(&mut wal, &[snapshot(1, 12, 10)]).unwrap();
+    let before = files();
+    append(&mut wal, 12..18);
+    assert_eq!(files(), before, "no file was created or removed");
+    for through in [17, 18] {
+        write(&mut wal, &[snapshot(1, through, 10)]).unwrap();
+    }
+    assert!(files() < before - 1, "{:?}", disk.names());
+    assert_eq!(&open(&disk.crash(|| true)).unwrap().durable, wal.durable());
+}
+
+#[test]
 fn a_disk_too_full_for_a_spare_segment_is_not_an_error() {
     let disk = MemoryDisk::default();
     let mut wal = open(&disk).unwrap().wal;

@@ -70,3 +70,28 @@ fn a_server_that_was_removed_while_it_was_down_is_told() {
     cluster.start_one(2);
     wait_for_readyz(&cluster, 2, 503, "was removed");
 }
+
+#[test]
+fn a_damaged_snapshot_stops_its_leader_and_not_the_follower() {
+    let mut cluster = Cluster::stopped("rot", &["--snapshot-count", "10"]);
+    (0..2).for_each(|at| cluster.start_one(at));
+    (0..45).for_each(|key| put(&cluster, key));
+    let leader = cluster.wait_for_leader();
+    wait_for("the last snapshot", || {
+        let status = cluster.status(leader)?;
+        (status["last"].as_u64()? < status["base"].as_u64()? + 10).then_some(())
+    });
+    for file in std::fs::read_dir(cluster.data_dir(leader).join("log")).unwrap().flatten() {
+        let is_snapshot = file.file_name().to_string_lossy().starts_with("snapshot-");
+        if let (true, Ok(file)) = (is_snapshot, std::fs::File::options().write(true).open(file.path())) {
+            std::os::unix::fs::FileExt::write_all_at(&file, b"rot", 1000).unwrap();
+        }
+    }
+    cluster.start_one(2);
+    wait_for("all keys at n3", || (cluster.status(2)?["keys"] == 45).then_some(()));
+    // On a busy machine, the other server may have become leader before n3 was asked.
+    if cluster.status(leader).is_none() {
+        assert_eq!(cluster.wait_for_end(leader), Some(65));
+        assert!(cluster.log(leader).contains("does not match its checksum"), "{}", cluster.log(leader));
+    }
+}

@@ -134,3 +134,12 @@ fn a_server_that_has_not_joined_may_start_anew() {
     );
     cluster.request("/v1/members", r#"{"op":"promote","server":"n4"}"#);
 }
+
+#[test]
+fn a_server_does_not_start_after_an_interrupted_restore() {
+    let cluster = Cluster::stopped("half-restored", &[]);
+    fs::create_dir_all(cluster.data_dir(0).join(raftlab_node::snapshots::RESTORING)).unwrap();
+    let (code, error) = crate::support::run_to_end(&mut cluster.command(0));
+    assert_eq!(code, LOST_DATA, "{error}");
+    assert!(error.contains("restore again"), "{error}");
+}

@@ -57,21 +57,12 @@ pub enum EndError {
     /// The disk failed.
     #[error(transparent)]
     Disk(#[from] WriteError),
-    /// A leader sent an invalid snapshot.
-    #[error("the leader has sent a snapshot that this server cannot use: {0}")]
-    Snapshot(RestoreError),
+    /// A job on snapshot files failed.
+    #[error(transparent)]
+    Snapshot(#[from] JobError),
     /// A peer has proved that the log lacks writes that were synced.
     #[error(transparent)]
     Amnesia(#[from] Amnesia),
-}
-
-impl From<JobError> for EndError {
-    fn from(error: JobError) -> EndError {
-        match error {
-            JobError::Disk(error) => EndError::Disk(error),
-            JobError::Invalid(error) => EndError::Snapshot(error),
-        }
-    }
 }
 
 impl Host {

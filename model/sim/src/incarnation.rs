@@ -363,7 +363,7 @@ impl Incarnation {
 
     /// Returns the reading of the local clock at which the next timer fires.
     pub fn next_wake(&self) -> Option<Time> {
-        if self.takes_input() { self.host.node.driver().next_due() } else { None }
+        if self.takes_input() { self.host.node.next_due() } else { None }
     }
 
     /// Ends the process, and returns the disk and the waiting clients. `killed_after` is the number of disk operations

@@ -13,6 +13,7 @@ use raftlab_node::event::EventKind;
 use raftlab_node::metrics::Metrics;
 use raftlab_node::node::{Node, Observer, Settings};
 use raftlab_node::peers::{Address, Peers};
+use raftlab_node::snapshots::JobError;
 use raftlab_node::status::Status;
 use raftlab_node::syncs::SyncDurations;
 use raftlab_node::traffic::Traffic;
@@ -230,7 +231,9 @@ impl Server {
             Host::start(self.disk.clone(), log, self.incarnations + 1, config, settings, local, observer)?;
         let mut peers = self.peers.clone();
         if let JoinMode::InitialVoters(voters) = &self.join_mode {
-            voters.iter().for_each(|voter| peers.insert(*voter, address_of(*voter)));
+            for voter in voters {
+                peers.insert(*voter, address_of(*voter));
+            }
         }
         self.incarnation = Some(Incarnation::begin(host, peers, (now, local), Arc::clone(&self.bugs)));
         self.incarnations += 1;
@@ -255,7 +258,9 @@ impl Server {
     /// Records that the process ends by itself, and whether an injected fault explains that.
     pub(crate) fn note_end(&mut self, error: &EndError) {
         match error {
-            EndError::Disk(_) if self.disk.has_failed() => self.ends += 1,
+            EndError::Disk(_) | EndError::Snapshot(JobError::Disk(_)) if self.disk.has_failed() => {
+                self.ends += 1;
+            }
             EndError::Amnesia(_) if self.excuses.disk_is_replaced => self.refusal = Some(Refusal::Amnesia),
             _ => _ = self.failure.get_or_insert_with(|| format!("{} ended: {error}", self.id)),
         }

@@ -154,7 +154,7 @@ impl Run {
 
     /// Returns the leaders for which `is_wanted` holds.
     fn leaders(&self, is_wanted: impl Fn(&Raft) -> bool) -> Vec<NodeId> {
-        let rafts = self.servers.values().map(|server| server.raft());
+        let rafts = self.servers.values().map(super::server::Server::raft);
         rafts.filter(|raft| raft.is_leader() && is_wanted(raft)).map(Raft::id).collect()
     }
 

@@ -449,7 +449,11 @@ pub fn describe_command(command: &Command) -> (EntryKind, String) {
 }
 
 fn command_text(command: &kv::Command) -> String {
-    let text = |bytes: &kv::Bytes| String::from_utf8_lossy(&bytes.0).into_owned();
+    const SHOWN_BYTES_MAX: usize = 64;
+    let text = |bytes: &kv::Bytes| match bytes.0.split_at_checked(SHOWN_BYTES_MAX) {
+        Some((shown, [_, ..])) => format!("{}…", String::from_utf8_lossy(shown)),
+        _ => String::from_utf8_lossy(&bytes.0).into_owned(),
+    };
     match command {
         kv::Command::Open => "session".to_string(),
         kv::Command::Note { server, .. } | kv::Command::Prepare(kv::MemberChange::Add(server, _)) => {

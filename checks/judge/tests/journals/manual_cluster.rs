@@ -131,7 +131,9 @@ impl ManualCluster {
             if inputs.is_empty() {
                 return;
             }
-            inputs.into_iter().for_each(|input| node.step(now, input));
+            for input in inputs {
+                node.step(now, input);
+            }
         }
     }
 

@@ -70,7 +70,9 @@ impl RecordedReplay {
                 .collect(),
             event => vec![input(id, event, before, after)],
         };
-        inputs.into_iter().for_each(|input| process.server.step(Time(0), input));
+        for input in inputs {
+            process.server.step(Time(0), input);
+        }
         if after.group == Group::None {
             process.carry_out(self.bounds.disk);
         }
@@ -95,7 +97,9 @@ impl Process {
             if inputs.is_empty() {
                 return;
             }
-            inputs.into_iter().for_each(|input| self.server.step(Time(0), input));
+            for input in inputs {
+                self.server.step(Time(0), input);
+            }
         }
     }
 

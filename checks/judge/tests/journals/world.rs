@@ -205,7 +205,9 @@ impl World {
             }
         }
         self.replies.extend(output.replies);
-        inputs.into_iter().for_each(|input| self.step(id, input));
+        for input in inputs {
+            self.step(id, input);
+        }
     }
 
     fn step(&mut self, id: NodeId, event: NodeInput) {
@@ -222,7 +224,7 @@ impl World {
         let disk = self.processes.iter().filter_map(|(id, p)| Some((p.writing.as_ref()?.0, *id))).min();
         let is_free = |process: &Process| process.node.driver().accepts_input();
         let free = self.processes.iter().filter(|(_, process)| is_free(process));
-        let timer = free.filter_map(|(id, process)| Some((process.node.driver().next_due()?, *id))).min();
+        let timer = free.filter_map(|(id, process)| Some((process.node.next_due()?, *id))).min();
         let due = [message_at, disk.map(|disk| disk.0), timer.map(|timer| timer.0)];
         let at = due.into_iter().flatten().min().filter(|at| *at <= until);
         self.now = at.unwrap_or(until).max(self.now);

@@ -9,7 +9,7 @@ use raftlab_core::LogId;
 use raftlab_node::disk::{Directory, create_durably, sync_parent};
 use raftlab_node::kv::{RestoreError, Store};
 use raftlab_node::peers::Address;
-use raftlab_node::snapshots::bootstrap;
+use raftlab_node::snapshots::{RESTORING, bootstrap};
 use raftlab_node::wal::Identity;
 use raftlab_node::wire::cluster_id;
 use raftlab_units::Failure;
@@ -57,13 +57,15 @@ impl Context<'_> {
         })?;
         check_empty(data_dir)?;
         let (store, checksum) = read(file, &format!("{} was not restored", file.display()))?;
-        let (keys, last, log) = (store.len(), store.applied(), data_dir.join("log"));
+        let (keys, last, log) = (store.len(), store.applied(), data_dir.join(RESTORING));
         let token = token(args, last, checksum);
         let disk = create_durably(data_dir).and_then(|()| Directory::open(&log));
         let disk = disk.map_err(|error| Failure::at(&log, &error))?;
         let identity = Identity { cluster: cluster_id(&token), server: *name };
-        // Half of the work would be a valid log without the data.
         bootstrap(disk, identity, store, initial_cluster).inspect_err(|_| _ = fs::remove_dir_all(&log))?;
+        // The log gets its name only now: half of the work would be a valid log without the data.
+        let renamed = fs::rename(&log, data_dir.join("log")).and_then(|()| sync_parent(&log));
+        renamed.map_err(|error| Failure::at(&log, &error))?;
         self.note(&format!(
             "restored {keys} keys up to index {} to {}. Restore the same file for the other servers, and start each \
              with its command. On several machines, add --cluster-key-file",

@@ -158,7 +158,7 @@ impl From<OpenError> for Failure {
 
 impl From<WriteError> for OpenError {
     fn from(WriteError { operation: doing, error, is_full }: WriteError) -> OpenError {
-        let advice = if is_full { ": free some disk space, then start the server again" } else { "" };
+        let advice = if is_full { ": free some disk space, and try again" } else { "" };
         OpenError::Io { operation: doing, error: io::Error::other(format!("{error}{advice}")) }
     }
 }

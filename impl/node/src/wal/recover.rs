@@ -101,7 +101,7 @@ pub fn recover<D: Disk>(
 }
 
 /// Checks that the file of a snapshot has the length and the checksum that the log has recorded.
-fn verify(disk: &impl Disk, snapshot: &Snapshot) -> Result<(), OpenError> {
+pub fn verify(disk: &impl Disk, snapshot: &Snapshot) -> Result<(), OpenError> {
     const SLICE_BYTES: u64 = 1 << 20;
     let (file, end) = (snapshot_name(snapshot.last), snapshot.length.saturating_sub(4));
     let mut checksum = 0;

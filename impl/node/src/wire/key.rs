@@ -32,7 +32,7 @@ pub enum KeyError {
     #[error(
         "the key file {path} does not exist. If the cluster has a key, copy it from another server. If not, create one with \
          `(umask 077; mkdir -p {dir}; openssl rand -hex 32 > {path})`, and copy it to every server",
-        path = .0.display(), dir = .0.parent().unwrap_or(Path::new(".")).display()
+        path = .0.display(), dir = .0.parent().filter(|dir| *dir != "").unwrap_or(Path::new(".")).display()
     )]
     Missing(PathBuf),
     /// Other users can read or write the file.

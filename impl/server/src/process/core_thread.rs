@@ -160,7 +160,7 @@ impl Core {
     }
 
     fn wait_time(&self) -> Duration {
-        let due = self.node.driver().next_due().and_then(|due| self.clock.until(due, self.real()));
+        let due = self.node.next_due().and_then(|due| self.clock.until(due, self.real()));
         due.map_or(WAIT_MAX, |span| Duration::from_micros(span.0).min(WAIT_MAX))
     }
 

@@ -66,6 +66,9 @@ pub enum StartError {
         /// Data directory of the server.
         data_dir: PathBuf,
     },
+    /// A restore into this data directory was interrupted.
+    #[error("`snapshot restore` has not finished in {}: remove the directory, and restore again", .0.display())]
+    HalfRestored(PathBuf),
     /// The log cannot be read.
     #[error(transparent)]
     Log(#[from] OpenError),
@@ -109,9 +112,9 @@ pub enum EndError {
          continues from what is there"
     )]
     Disk(WriteError),
-    /// A leader sent an invalid snapshot.
-    #[error("the leader has sent a snapshot that this server cannot use: {0}")]
-    Snapshot(RestoreError),
+    /// A job on snapshot files failed.
+    #[error(transparent)]
+    Snapshot(#[from] JobError),
     /// A peer has proved that the log lacks writes that were synced. Contains the addresses of this server.
     #[error(
         "{0}.\n\
@@ -139,7 +142,10 @@ pub enum EndError {
 impl From<EndError> for Failure {
     fn from(error: EndError) -> Failure {
         let failure = match error {
-            EndError::Full(_) | EndError::Disk(_) | EndError::Journal(_) => Failure::io,
+            EndError::Full(_)
+            | EndError::Disk(_)
+            | EndError::Journal(_)
+            | EndError::Snapshot(JobError::Disk(_)) => Failure::io,
             EndError::Snapshot(_) | EndError::Amnesia(..) => Failure::data,
             EndError::Panic => Failure::internal,
         };
@@ -150,15 +156,6 @@ impl From<EndError> for Failure {
 impl From<WriteError> for EndError {
     fn from(error: WriteError) -> EndError {
         if error.is_full { EndError::Full(error) } else { EndError::Disk(error) }
-    }
-}
-
-impl From<JobError> for EndError {
-    fn from(error: JobError) -> EndError {
-        match error {
-            JobError::Disk(error) => error.into(),
-            JobError::Invalid(error) => EndError::Snapshot(error),
-        }
     }
 }
 

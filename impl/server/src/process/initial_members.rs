@@ -11,6 +11,7 @@ use std::path::Path;
 
 use raftlab_core::{Config, NodeId};
 use raftlab_node::disk::{Directory, replace_file};
+use raftlab_node::snapshots::RESTORING;
 use raftlab_node::wal;
 
 use super::StartError;
@@ -45,13 +46,16 @@ pub fn check(data_dir: &Path, config: &Config, allow_others: bool) -> Result<(),
 ///
 /// # Errors
 ///
-/// Returns an error if the log is gone, or a directory cannot be read.
+/// Returns an error if the log is gone or only partly restored from a backup, or a directory cannot be read.
 pub fn check_log(
     disk: &Directory,
     log_dir: &Path,
     data_dir: &Path,
     server: NodeId,
 ) -> Result<(), StartError> {
+    if data_dir.join(RESTORING).exists() {
+        return Err(StartError::HalfRestored(data_dir.to_path_buf()));
+    }
     if data_dir.join(FILE).exists() && wal::is_new(disk).map_err(StartError::at(log_dir))? {
         let (log_dir, data_dir) = (log_dir.to_path_buf(), data_dir.to_path_buf());
         return Err(StartError::LogGone { server, log_dir, data_dir });

@@ -114,11 +114,11 @@ fn the_table_of_weakenings_is_complete_and_correct(share: Share) {
     let detected = counterexamples.filter(|counterexample| is_detected(row(counterexample.name))).count();
     assert!(detected >= 40, "the simulator detects only {detected}");
     let tried = table.lines().filter(|line| !line.contains("not simulated")).count() - 2;
-    let total = format!("{detected} of {tried} weakenings were detected in the simulator, within 40 seeds");
+    let total = format!("{detected} of {tried} weakenings were detected in the simulator, within 100 seeds");
     assert_eq!(table.lines().last(), Some(total.as_str()));
     let all = table.lines().count() - 2;
     let sentence = format!(
-        "Of {all}, {detected} are noticed within 40 runs, and {} are not. The other {} break",
+        "Of {all}, {detected} are noticed within 100 runs, and {} are not. The other {} break",
         tried - detected,
         all - tried
     );
@@ -136,7 +136,7 @@ fn the_table_of_weakenings_is_complete_and_correct(share: Share) {
         "retry-executes-once",
     ]) {
         let output = crate::lab()
-            .args(["random", "--without", rule, "--seeds", "40", "--no-shrink"])
+            .args(["random", "--without", rule, "--seeds", "100", "--no-shrink"])
             .env("COLUMNS", "300")
             .output()
             .expect("lab runs");

@@ -150,7 +150,7 @@ fn lag_pauses_and_silence_are_noticed() {
 /// The leader compacts every 1.2 s. It once started the transfer again each time, and never finished it.
 #[test]
 fn a_distant_follower_installs_a_snapshot_while_clients_write() {
-    let lines = "load 8 clients for 1s reads 0:1 keys 20 rate 100 values 60KB\nwait 2s\n\
+    let lines = "load 8 clients for 1s reads 0:1 keys 80 rate 100 values 30KB\nwait 2s\n\
                  link n1 n3 delay 50ms\nlink n2 n3 delay 50ms\nload 16 clients reads 0:1 keys 16 rate 400\nwait 2s\n\
                  kill n3\nput marker here\nwait 4s\nstart n3\n\
                  expect marker = here on n3 within 5s\nexpect n3 installed a snapshot within 0s\n\

@@ -69,7 +69,7 @@ pub struct Load {
     pub keys: u32,
     /// Maximum number of requests per second of all clients together; without it, as many as possible.
     pub rate: Option<u32>,
-    /// Size of each value in bytes. With it, all writes are puts; without it, values are short.
+    /// Size of each value in bytes. Without it, values are short.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value_bytes: Option<usize>,
 }
@@ -249,9 +249,9 @@ impl Load {
     /// Returns the plan for the load generator. The clients are numbered from `first`.
     pub fn plan(&self, first: u64, seed: u64) -> Plan {
         let Load { clients, reads, keys, rate, value_bytes, .. } = *self;
-        let mix = value_bytes.map_or(Mix::All, |value_bytes| Mix::Puts { value_bytes });
+        let (mix, value_bytes) = (Mix::All, value_bytes.unwrap_or(0));
         let clients = first..first + u64::from(clients);
-        Plan { clients, keys: keys.into(), key_prefix: KEY_PREFIX, reads, mix, rate, seed }
+        Plan { clients, keys: keys.into(), key_prefix: KEY_PREFIX, reads, mix, value_bytes, rate, seed }
     }
 }
 
@@ -261,8 +261,9 @@ impl Default for Load {
     }
 }
 
+/// Parses the size of a value. Two must fit into a compare-and-swap.
 fn value_size(text: &str) -> Option<usize> {
-    raftlab_units::size(text).ok().filter(|bytes| *bytes <= 60_000)?.try_into().ok()
+    raftlab_units::size(text).ok().filter(|bytes| *bytes <= 30_000)?.try_into().ok()
 }
 
 fn load(words: &mut Words<'_>) -> Parsed<Load> {
@@ -273,7 +274,7 @@ fn load(words: &mut Words<'_>) -> Parsed<Load> {
             "for" => load.duration = Some(words.time()?),
             "reads" => load.reads = words.value("a read:write ratio (such as 1:1 or 9:1)", ratio)?,
             "keys" => load.keys = words.number("a number of keys", 1..=10_000)?,
-            "values" => load.value_bytes = Some(words.value("a size of up to 60KB", value_size)?),
+            "values" => load.value_bytes = Some(words.value("a size of up to 30KB", value_size)?),
             _ => load.rate = Some(words.number("a number of operations a second", 1..=1_000_000)?),
         }
         Ok(())

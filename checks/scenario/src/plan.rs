@@ -13,7 +13,7 @@ use raftlab_core::NodeId;
 use raftlab_node::wal::Damage;
 
 use self::ending::LARGE_FLAGS;
-pub use self::ending::{Check, LIVENESS};
+pub use self::ending::{Check, LIVENESS, LargeCheck};
 use self::faults::Faults;
 use self::random::Random;
 use crate::{Command, DataFault, Fault, Load, Proposal, Scenario, Target, Time};
@@ -26,7 +26,7 @@ pub const LOSSES: [DataFault; 4] =
 /// without end.
 const INPUTS_MAX: u64 = 5_000_000;
 
-/// One in this many runs has large values, and ends with one of [`Check::LARGE`].
+/// One in this many runs has large values, and ends with a [`LargeCheck`].
 const LARGE_ONE_IN: u64 = 8;
 
 /// Lines that wait until a cluster works again.
@@ -108,7 +108,12 @@ impl Plan {
             format!("--link-latency {}us..{}us --sync-latency 100us..{sync}us", link.0, link.1),
             format!("--pin-clients {stresses_leases} --max-inputs {INPUTS_MAX}"),
         ];
-        let checks = Check::guaranteed(servers, pre_vote, check_quorum, disregards || reads == "lease");
+        let checks = Check::guaranteed(
+            (servers, election_ms / heartbeats),
+            pre_vote,
+            check_quorum,
+            disregards || reads == "lease",
+        );
         let check = Some(random.choose(if is_large { &Check::LARGE } else { &checks }));
         let loss = (!is_large && random.one_in(3)).then(|| random.choose(&LOSSES));
         // Vary the pause between faults, so that some runs have few faults and others many.

@@ -137,8 +137,17 @@ fn no_write_is_lost_when_the_leader_is_killed_under_load() {
     let history = Arc::new(Mutex::new(Vec::new()));
     let recorder = Arc::clone(&history);
     let record = move |operation: &Operation| recorder.lock().unwrap().push(operation.clone());
-    let mix = Mix::Puts { value_bytes: 256 };
-    let plan = Plan { clients: 0..8, keys: 100, key_prefix: "k", reads: (1, 4), mix, rate: None, seed: 0 };
+    let (mix, value_bytes) = (Mix::Puts, 256);
+    let plan = Plan {
+        clients: 0..8,
+        keys: 100,
+        key_prefix: "k",
+        reads: (1, 4),
+        mix,
+        value_bytes,
+        rate: None,
+        seed: 0,
+    };
     let limits = Limits { operations: Some(375), ..Limits::default() };
     let addresses = cluster.http.clone();
     let loading = std::thread::spawn(move || {

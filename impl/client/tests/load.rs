@@ -58,8 +58,17 @@ type History = Arc<Mutex<Vec<Operation>>>;
 const LIMITS: Limits = Limits { warm_up: Duration::ZERO, duration: None, operations: Some(500) };
 
 fn plan() -> Plan {
-    let mix = Mix::Puts { value_bytes: 40 };
-    Plan { clients: 0..8, keys: 10, key_prefix: "k", reads: (3, 7), mix, rate: None, seed: 0xf00 }
+    let (mix, value_bytes) = (Mix::Puts, 40);
+    Plan {
+        clients: 0..8,
+        keys: 10,
+        key_prefix: "k",
+        reads: (3, 7),
+        mix,
+        value_bytes,
+        rate: None,
+        seed: 0xf00,
+    }
 }
 
 fn started(plan: &Plan, limits: Limits, target: &InMemory) -> (Running, History) {

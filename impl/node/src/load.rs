@@ -39,6 +39,8 @@ pub struct Plan {
     pub reads: (u32, u32),
     /// Kinds of writes.
     pub mix: Mix,
+    /// Size of a value, in bytes. A value is longer if the part that makes it unique needs more.
+    pub value_bytes: usize,
     /// Maximum number of requests per second of all clients together; unlimited if absent or 0. With a limit, each
     /// client also waits before its first request.
     pub rate: Option<u32>,
@@ -50,12 +52,9 @@ pub struct Plan {
 /// Kinds of writes in a load.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mix {
-    /// Only puts, to measure speed. Keys and values are padded to a fixed length.
-    Puts {
-        /// Size of a value, in bytes. A value is longer if the part that makes it unique needs more.
-        value_bytes: usize,
-    },
-    /// Puts, compare-and-swaps and deletes with short values, to check linearizability.
+    /// Only puts, to measure speed. Keys are padded to a fixed length.
+    Puts,
+    /// Puts, compare-and-swaps and deletes, to check linearizability.
     All,
 }
 
@@ -143,10 +142,8 @@ impl Worker {
     }
 
     fn next_write(&mut self, key: &str) -> Action {
-        if let Mix::Puts { value_bytes } = self.plan.mix {
-            let value = self.next_value();
-            let padding = ".".repeat(value_bytes.saturating_sub(value.len()));
-            return Action::Put(value + &padding);
+        if self.plan.mix == Mix::Puts {
+            return Action::Put(self.next_value());
         }
         match self.below(100) {
             ..CAS_PERCENT => {
@@ -162,7 +159,9 @@ impl Worker {
     /// Returns a value that no other call returns, in any client of this load.
     fn next_value(&mut self) -> String {
         self.written += 1;
-        format!("{:x}.{}.{}", self.plan.seed, self.id, self.written)
+        let unique = format!("{:x}.{}.{}", self.plan.seed, self.id, self.written);
+        let padding = ".".repeat(self.plan.value_bytes.saturating_sub(unique.len()));
+        unique + &padding
     }
 
     /// Returns a random number below `limit`, or 0 if `limit` is 0. The modulo bias is negligible here.

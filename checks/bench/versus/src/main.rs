@@ -111,7 +111,8 @@ async fn drive(flags: &Flags) -> anyhow::Result<()> {
         keys: flags.keys,
         key_prefix: "k",
         reads: (flags.read_percent, 100_u32.saturating_sub(flags.read_percent)),
-        mix: Mix::Puts { value_bytes: flags.value_bytes },
+        mix: Mix::Puts,
+        value_bytes: flags.value_bytes,
         rate: None,
         seed: flags.seed,
     };

@@ -71,9 +71,9 @@ impl Recording {
     /// Returns the plan of a load whose clients get the next unused numbers.
     pub fn plan(&self, load: &Load) -> Plan {
         let plan = load.plan(self.reserve_clients(load.clients.into()), self.setup.seed);
-        let mix = Mix::Puts { value_bytes: measure::VALUE_BYTES };
+        let (mix, value_bytes) = (Mix::Puts, measure::VALUE_BYTES);
         if self.clients.lock().window.is_some() {
-            Plan { key_prefix: measure::KEY_PREFIX, mix, ..plan }
+            Plan { key_prefix: measure::KEY_PREFIX, mix, value_bytes, ..plan }
         } else {
             plan
         }

@@ -12,7 +12,7 @@ use crate::{DataFault, Fault, Proposal, Target, Time};
 /// Name of the property that a repaired cluster works again.
 pub const LIVENESS: &str = "liveness";
 
-/// Flags for the [checks under load](Check::LARGE). A store of 2 MB takes as long on these links and disks as one of 100 MB
+/// Flags for the [checks under load](LargeCheck). A store of 2 MB takes as long on these links and disks as one of 100 MB
 /// in a data centre.
 pub const LARGE_FLAGS: &str = "--link-bandwidth 2500KB --disk-bandwidth 2500KB --snapshot-bytes 100KB";
 
@@ -37,8 +37,17 @@ pub enum Check {
     LostTimeoutNow,
     /// A transfer to a server that is cut off is replaced by another one.
     SecondTransfer,
-    /// A server is removed, but its process still runs. It must stop sending messages.
+    /// A server is removed while it is cut off, and its process still runs. It must stop sending messages.
     RemovedServer,
+    /// A single write is committed. The followers must apply it without waiting for a heartbeat.
+    SingleWrite,
+    /// A check under a load of large values.
+    Large(LargeCheck),
+}
+
+/// A liveness check under a load of large values, on links and disks of limited bandwidth.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LargeCheck {
     /// A follower is 25 ms away. It must keep up, and carry the load at once when the near ones fail (D 10.2.2).
     DistantFollower,
     /// Servers take snapshots of a large store. Writes must not pause (D 5.1).
@@ -47,16 +56,23 @@ pub enum Check {
     JoiningServer,
     /// A link loses packets. The follower behind it must keep up.
     LossyLink,
+    /// Many clients fail to swap one large value. Their sessions must not make the store large.
+    ManySessions,
 }
 
 impl Check {
     /// Checks under a load of large values.
-    pub(super) const LARGE: [Check; 4] =
-        [Check::DistantFollower, Check::LargeStore, Check::JoiningServer, Check::LossyLink];
+    pub(super) const LARGE: [Check; 5] = [
+        Check::Large(LargeCheck::DistantFollower),
+        Check::Large(LargeCheck::LargeStore),
+        Check::Large(LargeCheck::JoiningServer),
+        Check::Large(LargeCheck::LossyLink),
+        Check::Large(LargeCheck::ManySessions),
+    ];
 
     /// Returns the checks that servers with these settings are guaranteed to pass.
     pub(super) fn guaranteed(
-        servers: u32,
+        (servers, heartbeat_ms): (u32, u64),
         pre_vote: bool,
         check_quorum: bool,
         disregards: bool,
@@ -70,8 +86,50 @@ impl Check {
             (Check::LostTimeoutNow, true),
             (Check::SecondTransfer, true),
             (Check::RemovedServer, true),
+            (Check::SingleWrite, heartbeat_ms >= 100),
         ];
         all.into_iter().filter_map(|(check, is_guaranteed)| is_guaranteed.then_some(check)).collect()
+    }
+}
+
+impl LargeCheck {
+    /// Returns the lines of the check. The first of `members` leads, and no server has the name `unused` yet.
+    fn part(self, members: &[NodeId], unused: NodeId) -> Part {
+        let (leader, follower) = (members[0], members[1]);
+        let keeps_up = |server| format!("expect {server} lags at most 100 entries for 3s\n");
+        match self {
+            LargeCheck::DistantFollower => (
+                "a distant follower keeps up",
+                format!(
+                    "link {leader} {follower} delay 25ms\n{LARGE_LOAD}{}{}expect a request succeeds every 300ms for 2s\n",
+                    keeps_up(follower),
+                    each("kill", &members[members.len() / 2 + 1..]),
+                ),
+            ),
+            LargeCheck::LargeStore => (
+                "snapshots do not pause writes",
+                format!("{LARGE_LOAD}expect a request succeeds every 200ms for 4s\n"),
+            ),
+            LargeCheck::JoiningServer => (
+                "an empty server catches up under load",
+                format!(
+                    "{LARGE_LOAD}propose add {unused}\nlink {leader} {unused} delay 25ms\nwait 8s\n{}",
+                    keeps_up(unused)
+                ),
+            ),
+            LargeCheck::LossyLink => (
+                "a follower keeps up although packets are lost",
+                format!("link {leader} {follower} drop 2%\n{LARGE_LOAD}{}", keeps_up(follower)),
+            ),
+            LargeCheck::ManySessions => (
+                "a small store is sent quickly",
+                format!(
+                    "stop-load\nload 1000 clients reads 0:1 keys 1 rate 50 values 20KB\nwait 40s\n\
+                     stop-load\npropose add {unused}\nwait 1s\n{}",
+                    keeps_up(unused)
+                ),
+            ),
+        }
     }
 }
 
@@ -105,7 +163,6 @@ impl Plan {
     fn withstand(&self, check: Check, members: &[NodeId], unused: NodeId) -> Vec<Part> {
         let (leader, follower, other) = (members[0], members[1], members[2]);
         let quiet = "stop-load\nwait 1s\nexpect all caught up within 20s\n";
-        let keeps_up = |server| format!("expect {server} lags at most 100 entries for 3s\n");
         let stays = |timeouts| format!("expect {leader} stays leader for {}\n", self.timeouts(timeouts));
         let is_replaced = "expect 1 leader change within 20s\nexpect a request succeeds within 20s\n\
                            put next yes to leader\nexpect next done within 20s\n";
@@ -151,33 +208,19 @@ impl Plan {
             Check::RemovedServer => (
                 "a removed server falls silent",
                 format!(
-                    "add {unused}\nexpect all caught up within 20s\npropose remove {unused}\nwait {0}\nexpect {unused} silent for {0}\nremove {unused}\n",
+                    "add {unused}\nexpect all caught up within 20s\nisolate {unused}\npropose remove {unused}\nwait {0}\n\
+                     heal\nwait {0}\nexpect {unused} silent for {0}\nremove {unused}\n",
                     self.timeouts(5)
                 ),
             ),
-            Check::DistantFollower => (
-                "a distant follower keeps up",
-                format!(
-                    "link {leader} {follower} delay 25ms\n{LARGE_LOAD}{}{}expect a request succeeds every 300ms for 2s\n",
-                    keeps_up(follower),
-                    each("kill", &members[members.len() / 2 + 1..]),
-                ),
+            // A heartbeat may come just in time for one of the writes, but hardly for all.
+            Check::SingleWrite => (
+                "followers learn of a commit at once",
+                ["first", "second", "third"].iter().fold(quiet.to_string(), |lines, key| {
+                    lines + &write(key) + &format!("expect {key} = yes within 60ms\nwait 70ms\n")
+                }),
             ),
-            Check::LargeStore => (
-                "snapshots do not pause writes",
-                format!("{LARGE_LOAD}expect a request succeeds every 200ms for 4s\n"),
-            ),
-            Check::JoiningServer => (
-                "an empty server catches up under load",
-                format!(
-                    "{LARGE_LOAD}propose add {unused}\nlink {leader} {unused} delay 25ms\nwait 8s\n{}",
-                    keeps_up(unused)
-                ),
-            ),
-            Check::LossyLink => (
-                "a follower keeps up although packets are lost",
-                format!("link {leader} {follower} drop 2%\n{LARGE_LOAD}{}", keeps_up(follower)),
-            ),
+            Check::Large(check) => check.part(members, unused),
         };
         let lines = format!("\n# Check: {property}.\n{lines}heal\ntry start all\n");
         vec![(LIVENESS, lead(leader)), (property, lines)]

@@ -37,8 +37,8 @@ struct Acknowledged {
 
 /// Returns a plan of writes to 10,000 keys, without a limit on the rate.
 pub fn plan(clients: u64, value_bytes: usize) -> Plan {
-    let mix = Mix::Puts { value_bytes };
-    Plan { clients: 0..clients, keys: 10_000, key_prefix: "k", reads: (0, 1), mix, rate: None, seed: 1 }
+    let (mix, reads) = (Mix::Puts, (0, 1));
+    Plan { clients: 0..clients, keys: 10_000, key_prefix: "k", reads, mix, value_bytes, rate: None, seed: 1 }
 }
 
 /// Writes a value to every key of `plan`, as fast as possible.

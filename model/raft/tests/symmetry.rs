@@ -367,8 +367,12 @@ const WEAKENED: [&str; 4] = [
 ];
 
 /// Small worlds for weakenings that break a property only after more steps than a short walk has: a new leader reads
-/// before it has committed anything, and it counts a reply to an earlier leadership.
-const SEARCHED: [(Rule, &str); 2] = [
+/// before it has committed anything, it counts a reply to an earlier leadership, or it compacts what a follower needs.
+const SEARCHED: [(Rule, &str); 3] = [
+    (
+        Rule::NeededEntriesKept,
+        "3 servers · terms <= 1 · timeouts <= 1 · compactions <= 1 · kept entries <= 1",
+    ),
     (Rule::ReadAfterOwnCommit, "2 servers · terms <= 2 · timeouts <= 2 · reads <= 1"),
     (Rule::AcksOfThisTerm, "2 servers · terms <= 3"),
 ];

@@ -57,7 +57,7 @@ pub enum Done {
     Message(NodeId, Message),
     /// Input for the node.
     Input(SnapshotInput),
-    /// Nothing follows from the job.
+    /// The job has no result.
     Nothing,
 }
 

@@ -136,7 +136,7 @@ pub struct Wal<D: Disk> {
     is_disk_full: bool,
     /// Number of bytes written to each earlier segment of full length, by its number.
     finished: BTreeMap<u64, u64>,
-    /// Files of such segments that the last checkpoint has made unnecessary, with these bytes. They become spare segments.
+    /// Old segments that can become the spare segment: the name of each file, and the number of bytes written to it.
     reusable: Vec<(String, u64)>,
     failed: Option<WriteError>,
 }
@@ -349,7 +349,7 @@ impl<D: Disk> Wal<D> {
         self.continue_in(header, &bytes)
     }
 
-    /// Creates a checkpoint, and retires the segments that it does not need.
+    /// Creates a checkpoint, and removes the segments that it does not need, or keeps them for reuse.
     fn checkpoint(&mut self) -> Result<(), WriteError> {
         let (number, log) = (self.header.number + 1, &self.durable.log);
         let is_short =

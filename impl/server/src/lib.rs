@@ -42,7 +42,7 @@
 //! | host name in an address | 253 bytes | | refused |
 //! | HTTP threads | half of the processors, 1 to 4 | `--http-threads` | requests wait |
 //! | growth of the log before compaction | a third of the last snapshot, and at least 64 MiB | `--snapshot-bytes`, or `--snapshot-count` | a snapshot replaces the entries |
-//! | entries that a leader keeps behind its snapshot for a follower | 1 GiB | | the follower gets the snapshot |
+//! | entries that a leader keeps behind its snapshot for a follower | 16 GiB | | the follower gets the snapshot |
 //! | unacknowledged bytes on the way to a follower | 32 KiB at first, growing to 4 MiB | | the leader waits for a reply |
 //! | packet with a batch of entries or a chunk | 1,500 bytes, or the route's MTU if lower; 65,535 on loopback | `--mtu` | the rest goes into the next packet; a single larger entry is fragmented by IP |
 //! | free disk space while a snapshot of 2 MiB or more is written | 16 MiB | | that snapshot is given up |

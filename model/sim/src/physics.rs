@@ -28,7 +28,7 @@ pub struct Durations {
     pub link_bandwidth: Bandwidth,
     /// True if a datagram with a low latency overtakes earlier ones. Otherwise only faults reorder datagrams.
     pub reorders: bool,
-    /// Speed at which the log is written, and at which a snapshot is written beside it.
+    /// Write speed of the disk. The log and snapshots each get all of it, so they do not slow each other down.
     pub disk_bandwidth: Bandwidth,
     /// Duration of a small write to the log, including the sync.
     pub sync: Latency,

@@ -4,8 +4,9 @@
 //! done in small parts between batches ([`Wal::prepare`](super::Wal::prepare)).
 //!
 //! If possible, a segment that is no longer needed after a snapshot is reused. Then only its used part must be
-//! overwritten, and the file system neither frees nor allocates blocks, which would delay the log's syncs. After a crash, a partly overwritten segment may have its old name again. This is harmless, because
-//! recovery never reads segments before the last checkpoint.
+//! overwritten, and the file system neither frees nor allocates blocks, which would delay the log's syncs. After a crash,
+//! a partly overwritten segment may have its old name again. This is harmless, because recovery never reads segments
+//! before the last checkpoint.
 
 use std::io;
 

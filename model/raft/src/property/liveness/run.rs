@@ -72,8 +72,8 @@ impl Run {
         self.hosts.iter().map(|host| host.driver.raft())
     }
 
-    /// Runs a phase other than the first. That has led most states of a search to the same few runs, so the result is
-    /// remembered.
+    /// Runs a phase other than the first, and caches the result. Most states of a search are equal after the first
+    /// phase.
     pub(super) fn run_later_phase(&mut self, phase: &'static Phase) -> CheckResult {
         let earlier = std::mem::take(&mut self.timeline);
         let result = REMEMBERED.with_borrow_mut(|remembered| {

@@ -24,9 +24,13 @@ pub struct Directory {
     handle: Arc<fs::File>,
     /// Lock file; `None` if no server has ever used the directory. The operating system releases the lock when the
     /// process ends, even after a crash.
-    _lock: Option<Arc<fs::File>>,
+    _lock: Option<Arc<Lock>>,
     profile: Arc<SharedDiskFault>,
 }
+
+/// Exclusive lock on a file.
+#[derive(Debug)]
+struct Lock(fs::File);
 
 impl Directory {
     /// Applies the faults of `profile` to this directory.
@@ -63,7 +67,7 @@ impl Directory {
         create_durably(&path)?;
         let lock =
             OpenOptions::new().create(true).truncate(false).read(true).write(true).open(path.join(LOCK))?;
-        lock_file(&lock, &path)?;
+        let lock = Lock::take(lock, &path)?;
         let handle = fs::File::open(&path)?.into();
         Ok(Directory { path, handle, _lock: Some(lock.into()), profile: Arc::default() })
     }
@@ -77,12 +81,11 @@ impl Directory {
         let path = path.into();
         let handle = fs::File::open(&path)?.into();
         let lock = match fs::File::open(path.join(LOCK)) {
-            Ok(lock) => Some(lock),
+            Ok(file) => Some(Lock::take(file, &path)?),
             // No server has ever used this directory.
             Err(error) if error.kind() == ErrorKind::NotFound => None,
             Err(error) => return Err(error),
         };
-        lock.as_ref().map_or(Ok(()), |lock| lock_file(lock, &path))?;
         Ok(Directory { path, handle, _lock: lock.map(Arc::new), profile: Arc::default() })
     }
 
@@ -92,14 +95,26 @@ impl Directory {
     }
 }
 
-fn lock_file(lock: &fs::File, path: &Path) -> io::Result<()> {
-    lock.try_lock().map_err(|error| match error {
-        fs::TryLockError::WouldBlock => {
-            let message = format!("{} is in use by another process", path.display());
-            io::Error::new(ErrorKind::WouldBlock, message)
+impl Lock {
+    /// Locks `file`, the lock file of the directory at `path`.
+    fn take(file: fs::File, path: &Path) -> io::Result<Lock> {
+        match file.try_lock() {
+            Ok(()) => Ok(Lock(file)),
+            Err(fs::TryLockError::WouldBlock) => {
+                let message = format!("{} is in use by another process", path.display());
+                Err(io::Error::new(ErrorKind::WouldBlock, message))
+            }
+            Err(fs::TryLockError::Error(error)) => Err(error),
         }
-        fs::TryLockError::Error(error) => error,
-    })
+    }
+}
+
+impl Drop for Lock {
+    /// Closing the file is not enough. If another thread is just starting a program, that child process has a copy of
+    /// the descriptor, which keeps the lock (flock(2)).
+    fn drop(&mut self) {
+        let _ = self.0.unlock();
+    }
 }
 
 /// Creates a directory if it does not exist, and makes its name durable.

@@ -70,7 +70,12 @@ pub fn node() -> Command {
 
 /// Runs a command to its end. Returns its exit code and stderr.
 pub fn run_to_end(command: &mut Command) -> (Option<i32>, String) {
-    let child = command.spawn().unwrap();
+    let (mut child, began) = (command.spawn().unwrap(), Instant::now());
+    while child.try_wait().unwrap().is_none() && began.elapsed() < TIMEOUT {
+        std::thread::sleep(Duration::from_millis(5));
+    }
+    // A process that is killed has no exit code.
+    child.kill().unwrap();
     let Output { status, stderr, .. } = child.wait_with_output().unwrap();
     (status.code(), String::from_utf8(stderr).unwrap())
 }

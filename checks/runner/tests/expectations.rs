@@ -147,6 +147,14 @@ fn lag_pauses_and_silence_are_noticed() {
     nearly("", "wait 1s\nexpect n3 silent for 3s", "propose remove n3\nwait 5s");
 }
 
+#[test]
+fn snapshots_are_counted() {
+    let lines = |most| {
+        format!("load 4 clients reads 0:1 rate 100\nexpect n2 takes at most {most} snapshots for 3500ms")
+    };
+    assert_eq!([2, 3].map(|most| holds("--snapshot-count 100", &lines(most))), [false, true]);
+}
+
 /// The leader compacts every 1.2 s. It once started the transfer again each time, and never finished it.
 #[test]
 fn a_distant_follower_installs_a_snapshot_while_clients_write() {

@@ -45,6 +45,8 @@ pub enum Expected {
     KeepsUp(NodeId, u64),
     /// This server runs, and sends no message until the timeout.
     Silent(NodeId),
+    /// This server runs, and takes or installs at most this many snapshots until the timeout.
+    FewSnapshots(NodeId, u64),
     /// The process of this server has ended.
     Down(NodeId),
     /// A client's request has this outcome.
@@ -142,6 +144,13 @@ pub const CONDITIONS: &[Form<Expected>] = &[
     Form("n1 silent", "the server runs, but sends no message: `for 5s`", |words| {
         words.name().map(Expected::Silent)
     }),
+    Form(
+        "n1 takes at most 3 snapshots",
+        "the server does not rewrite its store more often: `for 5s`",
+        |words| {
+            Ok(Expected::FewSnapshots(words.name()?, words.number("a number of snapshots", 0..=1_000_000)?))
+        },
+    ),
     Form("n1 down", "the process has ended", |words| words.name().map(Expected::Down)),
     Form(
         "n1 truncated",
@@ -181,8 +190,16 @@ impl Expect {
 impl Expected {
     /// Returns whether the condition must be true all the time until the timeout. The others must be true once.
     pub fn is_lasting(&self) -> bool {
-        use Expected::{KeepsUp, RequestsSucceedEvery, SameLeader, Silent, StaysLeader};
-        matches!(self, SameLeader | StaysLeader(_) | RequestsSucceedEvery(_) | KeepsUp(..) | Silent(_))
+        use Expected::{FewSnapshots, KeepsUp, RequestsSucceedEvery, SameLeader, Silent, StaysLeader};
+        matches!(
+            self,
+            SameLeader
+                | StaysLeader(_)
+                | RequestsSucceedEvery(_)
+                | KeepsUp(..)
+                | Silent(_)
+                | FewSnapshots(..)
+        )
     }
 
     fn preposition(&self) -> &'static str {
@@ -197,6 +214,7 @@ impl Expected {
             | Expected::StaysLeader(server)
             | Expected::KeepsUp(server, _)
             | Expected::Silent(server)
+            | Expected::FewSnapshots(server, _)
             | Expected::Truncated(server)
             | Expected::Installed(server) => Some(server),
             _ => None,
@@ -236,6 +254,7 @@ impl fmt::Display for Expected {
             Expected::RequestsSucceedEvery(pause) => write!(f, "a request succeeds every {}", Time(*pause)),
             Expected::KeepsUp(server, entries) => write!(f, "{server} lags at most {entries} entries"),
             Expected::Silent(server) => write!(f, "{server} silent"),
+            Expected::FewSnapshots(server, count) => write!(f, "{server} takes at most {count} snapshots"),
             Expected::Down(server) => write!(f, "{server} down"),
             Expected::Outcome { name, outcome } => match outcome {
                 ExpectedOutcome::Done => write!(f, "{name} done"),

@@ -12,8 +12,8 @@ use std::time::Duration;
 use raftlab_core::NodeId;
 use raftlab_node::wal::Damage;
 
-use self::ending::LARGE_FLAGS;
 pub use self::ending::{Check, LIVENESS, LargeCheck};
+use self::ending::{LARGE_FLAGS, lost_by};
 use self::faults::Faults;
 use self::random::Random;
 use crate::{Command, DataFault, Fault, Load, Proposal, Scenario, Target, Time};
@@ -26,8 +26,9 @@ pub const LOSSES: [DataFault; 4] =
 /// without end.
 const INPUTS_MAX: u64 = 5_000_000;
 
-/// One in this many runs has large values, and ends with a [`LargeCheck`].
-const LARGE_ONE_IN: u64 = 8;
+/// Every seed that is a multiple of this has large values, and ends with a [`LargeCheck`]. These checks take turns, so
+/// that a short series of seeds has them all.
+const LARGE_EVERY: u64 = 8;
 
 /// Lines that wait until a cluster works again.
 const RECOVERS: &str = "expect a request succeeds within 20s\nexpect members caught up within 20s\n";
@@ -72,16 +73,16 @@ impl Plan {
             ((random.between(50, 500), random.between(500, 8000)), random.between(500, 6000));
         // In some runs the rate is so low that whole elections pass without a write.
         let mut load = Load { keys: 12, rate: Some(random.choose(&[5, 100, 100, 100])), ..Load::default() };
+        // In some runs the servers end up under a load that needs half of each link and each disk.
+        let is_large = seed.is_multiple_of(LARGE_EVERY);
         // A wrong lease seems valid only for a moment. In this time another leader must be elected and write, and the old
         // one must receive a read. So elections are slow, everything else is fast, and each server has its own clients.
-        let stresses_leases = reads == "lease" && random.one_in(2);
+        let stresses_leases = !is_large && reads == "lease" && random.one_in(2);
         if stresses_leases {
             (election_ms, heartbeats, link, sync) = (random.between(1000, 2000), 10, (50, 500), 500);
             load =
                 Load { clients: 4 * servers + 1, keys: 2, reads: (3, 1), rate: Some(100 * servers), ..load };
         }
-        // In some runs the servers end up under a load that needs half of each link and each disk.
-        let is_large = !stresses_leases && random.one_in(LARGE_ONE_IN);
         let sizes = if is_large {
             (link, sync) = ((link.0, 500), 500);
             LARGE_FLAGS.to_string()
@@ -114,12 +115,22 @@ impl Plan {
             check_quorum,
             disregards || reads == "lease",
         );
-        let check = Some(random.choose(if is_large { &Check::LARGE } else { &checks }));
+        let turn = usize::try_from(seed / LARGE_EVERY % Check::LARGE.len() as u64).unwrap_or_default();
+        // Few settings guarantee `OneLink`, so it is preferred where they do.
+        let is_one_link = checks.contains(&Check::OneLink) && random.one_in(2);
+        let check = match (is_large, is_one_link) {
+            (true, _) => Check::LARGE[turn],
+            (false, true) => Check::OneLink,
+            (false, false) => random.choose(&checks),
+        };
         let loss = (!is_large && random.one_in(3)).then(|| random.choose(&LOSSES));
         // Vary the pause between faults, so that some runs have few faults and others many.
         let (pause_ms, servers) = (random.between(100, 3000), servers.into());
         let mut faults = Faults::new(random, servers, reads == "lease").draw(duration, pause_ms, false);
-        faults.retain(|(at, _)| *at < duration);
+        // The rare checks must not be left out because too few servers remain.
+        let keeps_servers = is_large || check == Check::OneLink;
+        faults.retain(|(at, fault)| *at < duration && !(keeps_servers && lost_by(fault).is_some()));
+        let check = Some(check);
         let (flags, election) = (flags.join(" "), Duration::from_millis(election_ms));
         Plan { seed, flags, duration, faults, check, loss, servers, election, load, is_simulated: true }
     }

@@ -41,11 +41,11 @@ fn every_plan_is_a_valid_scenario_with_its_seed_and_stays_one_without_some_fault
 }
 
 #[test]
-fn two_hundred_seeds_check_every_property() {
-    let properties = (0..200).map(|seed| Plan::simulated(seed, Duration::from_secs(20))).flat_map(|plan| {
+fn a_hundred_seeds_check_every_property() {
+    let properties = (0..100).map(|seed| Plan::simulated(seed, Duration::from_secs(20))).flat_map(|plan| {
         assert_eq!(plan.properties().len(), plan.scenario().steps.len());
         plan.properties()
     });
-    // Recovery, fourteen checks after it, and three about lost data.
-    assert_eq!(properties.collect::<BTreeSet<_>>().len(), 18);
+    // Recovery, fifteen checks after it, and three about lost data.
+    assert_eq!(properties.collect::<BTreeSet<_>>().len(), 19);
 }

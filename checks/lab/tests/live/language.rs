@@ -120,3 +120,14 @@ fn a_stored_value_cannot_control_the_terminal() {
         serde_json::from_str(&cluster.run_ok(&["client", "get", "k", "-w", "json"])).expect("JSON");
     assert_eq!(exact["value"], value);
 }
+
+/// etcd's status has neither count, so these expectations could never fail.
+#[test]
+fn counts_that_another_system_lacks_are_not_expected() {
+    for condition in ["silent", "takes at most 1 snapshots"] {
+        let scenario = Scenario::parse("test", &format!("up 3\nexpect n1 {condition} for 1s"))
+            .expect("a valid scenario");
+        assert!(runs_on_processes(&scenario));
+        assert!(raftlab_live::processes::nemesis::why_unsupported(&scenario, "etcd").is_some());
+    }
+}

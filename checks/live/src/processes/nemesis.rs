@@ -19,7 +19,7 @@ use self::disk::Tracer;
 pub use self::proxy::{listen, source};
 use super::Processes;
 use super::system::System;
-use raftlab_scenario::{Command, DataFault, Fault, Injection, Scenario};
+use raftlab_scenario::{Command, DataFault, Expected, Fault, Injection, Scenario};
 
 /// Time after which TCP sends a lost segment again. This is the minimum on Linux.
 const RETRANSMITS_AFTER: Duration = Duration::from_millis(200);
@@ -91,11 +91,19 @@ impl Injector {
     }
 }
 
-/// Returns the first fault of a scenario that cannot be injected into `system` from outside, and why.
+/// Returns the first fault of a scenario that cannot be injected into `system` from outside, or the first expectation
+/// that cannot be seen there, and why.
 pub fn why_unsupported(scenario: &Scenario, system: &str) -> Option<String> {
-    scenario.steps.iter().find_map(|step| {
-        let (Command::Fault(fault) | Command::Try(fault)) = &step.command else { return None };
-        Some(format!("`{fault}` is not applicable to {system}, because {}", why_impossible(fault)?))
+    scenario.steps.iter().find_map(|step| match &step.command {
+        Command::Fault(fault) | Command::Try(fault) => {
+            Some(format!("`{fault}` is not applicable to {system}, because {}", why_impossible(fault)?))
+        }
+        Command::Expect(expect)
+            if matches!(expect.what, Expected::Silent(_) | Expected::FewSnapshots(..)) =>
+        {
+            Some(format!("`{expect}` is not applicable to {system}, because its status has no such count"))
+        }
+        _ => None,
     })
 }
 

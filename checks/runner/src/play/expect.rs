@@ -31,6 +31,8 @@ struct Before {
     progress: (u64, u64),
     /// Number of messages that each server had sent.
     sent: BTreeMap<String, u64>,
+    /// Last index of each snapshot that a server was seen with, or 0 for none.
+    snapshots: BTreeMap<String, BTreeSet<u64>>,
     /// Leader and its term.
     leads: Option<(String, u64)>,
     /// Name and term of the latest leader that was seen.
@@ -54,6 +56,9 @@ impl Before {
         if let Some(leader) = view.of_leader() {
             let state = (leader.term, voters_of(leader));
             self.appended = self.appended.filter(|(seen, _)| *seen == state).or(Some((state, leader.last)));
+        }
+        for status in view.statuses() {
+            self.snapshots.entry(status.server.clone()).or_default().insert(status.base);
         }
         let are_rivals = view.statuses().filter(|status| status.role == Role::Leader).count() > 1;
         self.rivals_since = are_rivals.then(|| self.rivals_since.unwrap_or(now));
@@ -84,6 +89,7 @@ pub async fn check(cluster: &Cluster, expect: &Expect) -> Checked {
         done: cluster.run.done(),
         progress: (cluster.run.done(), began),
         sent: view.statuses().map(|status| (status.server.clone(), status.sent)).collect(),
+        snapshots: BTreeMap::new(),
         leads,
         latest: None,
         changes: 0,
@@ -91,7 +97,8 @@ pub async fn check(cluster: &Cluster, expect: &Expect) -> Checked {
         rivals_since: None,
     };
     // A change of leader leaves a higher term behind, so `same leader` can poll less often.
-    let leaves_trace = expect.what.is_lasting() && !matches!(expect.what, Expected::RequestsSucceedEvery(_));
+    let leaves_trace = expect.what.is_lasting()
+        && !matches!(expect.what, Expected::RequestsSucceedEvery(_) | Expected::FewSnapshots(..));
     let interval = if leaves_trace { 10 * LOOKS_EVERY } else { LOOKS_EVERY };
     loop {
         before.see(&view, cluster.run.now());
@@ -175,6 +182,10 @@ async fn is_true(cluster: &Cluster, view: &View, what: &Expected, before: &Befor
         Expected::Silent(server) => {
             status_of(server).is_some_and(|status| before.sent.get(&status.server) == Some(&status.sent))
         }
+        Expected::FewSnapshots(server, count) => status_of(server)
+            .and_then(|status| before.snapshots.get(&status.server))
+            // The server had the first one when the waiting began.
+            .is_some_and(|seen| seen.len() as u64 <= count + 1),
         Expected::Down(server) => {
             cluster.backend.incarnation(*server) > Some(0) && !cluster.backend.is_up(*server)
         }

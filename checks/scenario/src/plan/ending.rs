@@ -52,6 +52,8 @@ pub enum LargeCheck {
     DistantFollower,
     /// Servers take snapshots of a large store. Writes must not pause (D 5.1).
     LargeStore,
+    /// Clients write little to a large store. Snapshots must not rewrite it much more often than the log grows (D 5.1.2).
+    FewWrites,
     /// An empty server joins from a distance. It must catch up while clients write.
     JoiningServer,
     /// A link loses packets. The follower behind it must keep up.
@@ -62,9 +64,10 @@ pub enum LargeCheck {
 
 impl Check {
     /// Checks under a load of large values.
-    pub(super) const LARGE: [Check; 5] = [
+    pub(super) const LARGE: [Check; 6] = [
         Check::Large(LargeCheck::DistantFollower),
         Check::Large(LargeCheck::LargeStore),
+        Check::Large(LargeCheck::FewWrites),
         Check::Large(LargeCheck::JoiningServer),
         Check::Large(LargeCheck::LossyLink),
         Check::Large(LargeCheck::ManySessions),
@@ -110,6 +113,14 @@ impl LargeCheck {
                 "snapshots do not pause writes",
                 format!("{LARGE_LOAD}expect a request succeeds every 200ms for 4s\n"),
             ),
+            // The log grows by 1.2 MB. With three snapshots of 2 MB, the disk writes six times as much.
+            LargeCheck::FewWrites => (
+                "a large store is not rewritten for a few writes",
+                format!(
+                    "{LARGE_LOAD}stop-load\nwait 2s\nload 4 clients reads 0:1 keys 500 rate 30 values 4KB\n\
+                     expect {follower} takes at most 3 snapshots for 10s\n"
+                ),
+            ),
             LargeCheck::JoiningServer => (
                 "an empty server catches up under load",
                 format!(
@@ -136,14 +147,8 @@ impl LargeCheck {
 impl Plan {
     /// Returns the parts after the random faults. `known` are the initial servers, and those that may have joined.
     pub(super) fn ending(&self, known: &[NodeId]) -> Vec<Part> {
-        let may_be_gone = |server: &NodeId| {
-            self.faults.iter().any(|(_, fault)| match *fault {
-                Fault::Propose(Proposal::Remove(gone)) | Fault::Data(Target::Server(gone), _) => {
-                    gone == *server
-                }
-                _ => false,
-            })
-        };
+        let may_be_gone =
+            |server: &NodeId| self.faults.iter().any(|(_, fault)| lost_by(fault) == Some(*server));
         let (initial, joined): (Vec<_>, Vec<_>) = known.iter().partition(|server| server.0 <= self.servers);
         let (gone, members): (Vec<_>, Vec<_>) = initial.into_iter().partition(may_be_gone);
         let repair = format!("\n# The repair.\nheal\ntry start all\n{}{RECOVERS}", each("remove", &gone));
@@ -264,6 +269,14 @@ impl Plan {
 
     fn timeouts(&self, count: u32) -> Time {
         Time(count * self.election)
+    }
+}
+
+/// Returns the server that a fault may remove from the cluster, or leave without its log.
+pub(super) fn lost_by(fault: &Fault) -> Option<NodeId> {
+    match *fault {
+        Fault::Propose(Proposal::Remove(server)) | Fault::Data(Target::Server(server), _) => Some(server),
+        _ => None,
     }
 }
 

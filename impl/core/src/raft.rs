@@ -178,11 +178,11 @@ impl Raft {
         if from == self.id() {
             return;
         }
-        self.tell_if_removed(from, &message, effects);
         if self.disregards(&message) {
-            return;
+            return self.tell_if_removed(from, &message, effects);
         }
         self.observe_term(&message, effects);
+        self.tell_if_removed(from, &message, effects);
         if message.term < self.term && !message.body.is_reply() {
             self.reject_stale_request(from, &message, effects);
             return;

@@ -3,12 +3,13 @@
 //! | modules | purpose |
 //! |---|---|
 //! | `explorer`, `settings`, `report`, `error` | configuration, result, errors |
-//! | `system`, `symmetric`, `symmetry` | what a user can declare about a model |
+//! | `system`, `symmetric`, `symmetry`, `reductions` | what a user can declare about a model |
 //! | `trace`, `check` | what was found, for the browser and for continuous integration |
 
 pub(crate) mod check;
 pub(crate) mod error;
 pub(crate) mod explorer;
+pub(crate) mod reductions;
 pub(crate) mod report;
 pub(crate) mod settings;
 pub(crate) mod symmetric;

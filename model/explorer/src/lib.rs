@@ -55,7 +55,7 @@
 //!
 //! [`Explorer`] has the options: limits, threads, checkpoints, disk, several machines. To make a search faster still,
 //! implement [`System`] and tell the explorer more about the model, or declare its actors
-//! [interchangeable](Explorer::interchangeable).
+//! [interchangeable](Explorer::interchangeable). For a protocol with terms, ballots or rounds, see [`Terms`].
 //!
 //! # Why it is fast
 //!
@@ -104,6 +104,7 @@ pub mod tutorial {}
 pub use api::check::Vacuity;
 pub use api::error::{ACTORS_MAX, Error, PROPERTIES_MAX};
 pub use api::explorer::{Explorer, explore};
+pub use api::reductions::{Reductions, Terms};
 pub use api::report::{Coverage, Distribution, Level, Limit, PANIC, Progress, Report, SharedLevel, Spilled};
 pub use api::settings::{Cluster, Mode, Spill};
 pub use api::symmetry::Permutation;

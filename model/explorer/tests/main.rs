@@ -16,4 +16,5 @@ mod spill;
 mod support;
 mod symmetry;
 mod tables;
+mod term_order;
 mod wrong_engines;

@@ -53,6 +53,8 @@ fn drive(mut checker: impl Checker<RaftModel>, plan: &Plan, watch: Watch) -> Res
         Coverage { kind: kind.name(), enabled, taken, first_depth: None }
     });
     let report = Report {
+        reductions: raftlab_explorer::Reductions::default(),
+        premise_pairs: (0, 0),
         full_states: progress.states,
         symmetry: 1,
         depth: progress.depth,

@@ -53,6 +53,9 @@ pub enum Error {
     /// The system's symmetries are wrong: permuted actors do not behave like the original ones.
     #[error("the declared symmetry is wrong: {0}")]
     NotSymmetric(String),
+    /// The system breaks a premise of term order: see [`Terms`](crate::Terms).
+    #[error("the system cannot be searched in term order: {0}")]
+    NotOrdered(String),
     /// The model's code panicked where no path can be reported: in the initial state, or while a property was
     /// evaluated on a part of a state. Panics in event handlers, and in properties of whole states, are reported as a
     /// [`Discovery`](crate::Discovery).
@@ -67,8 +70,8 @@ pub enum Error {
     /// The processes of a distributed exploration disagree, or lost their connection.
     #[error("distributed exploration: {0}")]
     Cluster(String),
-    /// Replaying the path to a discovery with stateright's own model did not confirm it. Either the explorer's tables
-    /// are wrong, or two different values have the same 128-bit hash.
+    /// Replaying the path to a discovery with stateright's own model did not confirm it. Either term order has added
+    /// that execution, or the explorer's tables are wrong, or two different values have the same 128-bit hash.
     #[error("replaying a discovery with stateright's model did not confirm it: {0}")]
     Unconfirmed(String),
 }

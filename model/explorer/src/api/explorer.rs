@@ -2,22 +2,26 @@
 
 use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use crate::api::error::{ACTORS_MAX, Error};
+use crate::api::reductions::Reductions;
 use crate::api::report::{Progress, Report};
 #[cfg(feature = "distributed")]
 use crate::api::settings::Cluster;
 use crate::api::settings::{Mode, Settings, Spill};
 use crate::api::symmetric::Rewrites;
 use crate::api::symmetry::Permutation;
-use crate::api::system::{Erased, Property, System};
+use crate::api::system::{Action, Erased, Property, System};
 use crate::compile::machine::Machine;
 use crate::compile::property::Properties;
 use crate::compile::typed::TypedModel;
 use crate::panics::catch;
 use crate::search::Search;
 use crate::search::result::Numbered;
+
+/// Maximum number of states that are visited to find a violation again without reductions.
+const FIND_AGAIN_STATES_MAX: u64 = 10_000_000;
 
 /// Configuration of an exploration. Without limits, the exploration ends when every reachable state was visited, or
 /// after the first level with a violation.
@@ -53,6 +57,13 @@ impl<'a, S: System> Explorer<'a, S> {
     #[must_use]
     pub fn symmetry(mut self, symmetry: bool) -> Self {
         self.settings.symmetry = symmetry;
+        self
+    }
+
+    /// Uses those of the `reductions` that are possible for the system.
+    #[must_use]
+    pub fn reductions(mut self, reductions: Reductions) -> Self {
+        self.settings.reductions = reductions;
         self
     }
 
@@ -177,10 +188,47 @@ impl<'a, S: System> Explorer<'a, S> {
         };
         Permutation::check_group(&group, actors).map_err(Error::NotSymmetric)?;
         let seed = if let Mode::Fingerprints { seed } = settings.mode { seed } else { 0 };
-        let model = TypedModel::<Erased<S>>::new(system, self.rewrites.as_ref(), properties, group, seed);
-        let mut report = search(settings, model.machine())?.report(&model)?;
+        let mut reductions = settings.reductions.possible_for(system, properties.facts().reads_states);
+        // Each process knows other actor states, so they could disagree about the premises.
+        reductions.term_order &= settings.cluster.is_none();
+        let model = TypedModel::<Erased<S>>::new(
+            system,
+            self.rewrites.as_ref(),
+            properties,
+            (group, reductions),
+            seed,
+        );
+        let mut numbered = search(settings, model.machine())?;
+        if numbered.limit.is_none() {
+            let began = Instant::now();
+            numbered.premise_pairs = model.audit_other_terms(numbered.progress.states, settings.threads);
+            model.tables.error().map_or(Ok(()), Err)?;
+            numbered.progress.elapsed += began.elapsed();
+        }
+        let mut report = numbered.report(&model, &|property, guide| self.find_again(property, guide))?;
         report.find_unchecked(system);
         Ok(report)
+    }
+
+    /// Searches without reductions for the violation of a property, or for a panic, near the path on which a reduced
+    /// search has found it. `guide` has the actions of that path. Returns those of the new one.
+    fn find_again(&self, property: &str, guide: Vec<Action<S>>) -> Result<Vec<Action<S>>, Error> {
+        let (system, Settings { threads, max_memory, .. }) = (self.system, &self.settings);
+        // An interrupt must not lose a violation that is found already.
+        let (threads, max_memory) = (*threads, *max_memory);
+        let max_states = Some(FIND_AGAIN_STATES_MAX);
+        let settings = Settings { threads, max_states, max_memory, ..Settings::default() };
+        let wanted = system.properties().into_iter().filter(|other| other.name == property);
+        let properties = Properties::new(wanted.map(Property::erased).collect())?;
+        let unreduced = (vec![Permutation::identity(system.model().actors.len())], Reductions::default());
+        let mut model = TypedModel::<Erased<S>>::new(system, None, properties, unreduced, 0);
+        model.guide = Some(guide);
+        // If there is a property, it has the first index. Otherwise a panic has.
+        let found =
+            search(&settings, model.machine())?.discoveries.into_iter().find(|found| found.property == 0);
+        let missed =
+            || Error::Unconfirmed(format!("`{property}` was not violated again without the reductions"));
+        model.actions(&found.ok_or_else(missed)?.path, 0)
     }
 }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use stateright::Expectation;
 
+use crate::api::reductions::Reductions;
 use crate::api::system::{Discovery, Reads, System};
 
 /// Reason why an exploration ended before it had visited every state.
@@ -151,6 +152,11 @@ pub struct Report<S: System> {
     pub full_states: u64,
     /// Number of permutations in the symmetry group. 1 if there is no symmetry.
     pub symmetry: usize,
+    /// Reductions that were used. All counts and depths are those of the reduced search.
+    pub reductions: Reductions,
+    /// Number of pairs of an actor state and a message of another term on which the premises of
+    /// [term order](crate::Terms) were checked, and the number of all such pairs. 0 unless such a search is complete.
+    pub premise_pairs: (u64, u64),
     /// Depth of the deepest state, in steps.
     pub depth: u32,
     /// Reason why the exploration ended early, or `None` if it visited every state.

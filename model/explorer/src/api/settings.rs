@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+use crate::api::reductions::Reductions;
 use crate::api::report::Progress;
 
 /// Callback that receives the progress of an exploration.
@@ -15,6 +16,7 @@ pub(crate) struct Settings<'a> {
     pub threads: usize,
     pub mode: Mode,
     pub symmetry: bool,
+    pub reductions: Reductions,
     pub keeps_going: bool,
     pub max_states: Option<u64>,
     pub max_depth: Option<u32>,

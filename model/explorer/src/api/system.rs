@@ -10,6 +10,7 @@ use stateright::Expectation;
 use stateright::actor::{Actor, ActorModel, ActorModelAction, ActorModelState, Envelope, Id};
 
 use crate::api::error::Error;
+use crate::api::reductions::Terms;
 use crate::api::symmetry::Permutation;
 
 /// Message type of a system.
@@ -172,6 +173,11 @@ pub trait System: Sync {
         false
     }
 
+    /// Returns the terms of the protocol, if it can be searched in [term order](crate::Reductions::term_order).
+    fn terms(&self) -> Option<&dyn Terms<Self::Actor>> {
+        None
+    }
+
     /// Returns the symmetry group of the system: all permutations of the actors that leave its behaviour unchanged,
     /// the identity first.
     ///
@@ -300,6 +306,9 @@ pub struct Discovery<S: System> {
     /// True if an `always` property is violated.
     pub is_violation: bool,
     /// Actions on a shortest path from the initial state. Empty if the discovery is in the initial state.
+    ///
+    /// With [`Reductions`](crate::Reductions), the path to a violation may be longer. That to a `sometimes` property lacks
+    /// the steps that they take by themselves.
     pub path: Vec<Action<S>>,
     /// Panic message, if the model's code panicked. `None` for a property.
     pub message: Option<String>,

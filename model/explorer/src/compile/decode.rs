@@ -63,6 +63,13 @@ impl Machine<'_> {
                 steps.push((StepId::new(self.actors, index, false), next));
             }
         }
+        let mut next = state.to_vec();
+        steps.extend(self.begin_next_term(&mut next).map(|_| (StepId::NEXT_TERM, next)));
+        if self.reductions.replies_at_once {
+            for (_, next) in &mut steps {
+                self.send_replies(next, state, |cell, bundle| self.add(cell, bundle));
+            }
+        }
         steps
     }
 }

@@ -24,6 +24,8 @@ pub(crate) struct Local<S: System + ?Sized> {
     pub choices: BTreeMap<String, Vec<Random<S>>>,
     pub storage: Option<Storage<S>>,
     pub crashed: bool,
+    /// Term whose steps the search is taking. `None` unless it is in term order.
+    pub current_term: Option<u64>,
 }
 
 /// Origin of an actor state or message, so that a checkpoint can recreate it.
@@ -39,6 +41,8 @@ pub(crate) enum Origin {
 pub(crate) struct KnownLocal {
     pub actor: usize,
     pub crashed: bool,
+    /// Term that the actor has reached, if it must wait until that term begins.
+    pub waits_for: Option<u64>,
     pub origin: Origin,
     /// Position in the order of creation. Everything that this actor state was made from has a lower one.
     pub sequence: u32,
@@ -84,6 +88,8 @@ pub(crate) enum Event {
     Recover,
     /// A random choice is made: index of its key, and of the value chosen.
     Choose(u32, u32),
+    /// This term begins, in a search in term order.
+    Enter(u64),
 }
 
 /// State of an actor after an event, and the messages that it sent.
@@ -110,6 +116,7 @@ impl<S: System + ?Sized> PartialEq for Local<S> {
     fn eq(&self, other: &Self) -> bool {
         (self.actor, &self.state, &self.timers, &self.choices, &self.storage, self.crashed)
             == (other.actor, &other.state, &other.timers, &other.choices, &other.storage, other.crashed)
+            && self.current_term == other.current_term
     }
 }
 
@@ -125,6 +132,7 @@ impl<S: System + ?Sized> Local<S> {
             choices: BTreeMap::new(),
             storage: None,
             crashed: false,
+            current_term: None,
         };
         let sent = local.carry_out(out);
         (local, sent)
@@ -136,10 +144,11 @@ impl<S: System + ?Sized> Local<S> {
 
     /// Returns the content hash of this actor state.
     pub fn key(&self) -> u128 {
-        content_hash(
+        let key = content_hash(
             Domain::Local,
             &(self.actor, &self.state, &self.timers, &self.choices, &self.storage, self.crashed),
-        )
+        );
+        self.current_term.map_or(key, |term| content_hash(Domain::Local, &(key, term)))
     }
 
     /// Runs the actor's code for `event`, and returns the result. stateright's `next_state` does the same for a whole
@@ -186,6 +195,10 @@ impl<S: System + ?Sized> Local<S> {
                 let (key, choice) = self.choice(key, at);
                 actor.on_random(id, &mut state, choice, &mut out);
                 after.choices.remove(key);
+            }
+            Event::Enter(term) => {
+                system.terms()?.enter(id, &mut state, term, &mut out);
+                after.current_term = Some(term);
             }
         }
         if let Cow::Owned(state) = state {
@@ -266,6 +279,7 @@ impl<S: System + ?Sized> Local<S> {
                 unreachable!("deliveries and losses have an envelope")
             }
             (Event::Timeout(at), _) => ActorModelAction::Timeout(self.id(), self.timers[at as usize].clone()),
+            (Event::Enter(_), _) => unreachable!("the beginning of a term is not an action"),
             (Event::Crash, _) => ActorModelAction::Crash(self.id()),
             (Event::Recover, _) => ActorModelAction::Recover(self.id()),
             (Event::Choose(key, at), _) => {

@@ -11,6 +11,7 @@
 
 mod cell;
 mod reaction;
+mod reductions;
 mod row;
 
 use std::hash::BuildHasherDefault;
@@ -26,6 +27,7 @@ pub(crate) use self::reaction::{Reaction, ReactionResult};
 use self::row::SendOnly;
 pub(crate) use self::row::{Row, Step, Summary};
 use crate::api::error::Error;
+use crate::api::reductions::Reductions;
 use crate::api::symmetry::Permutation;
 use crate::api::system::System;
 use crate::compile::global::{Effect, Global};
@@ -61,6 +63,9 @@ pub(crate) trait Code: Sync {
 
     /// Runs the actor's code for an event, and returns its reaction.
     fn react(&self, local: u32, event: Event) -> Reaction;
+
+    /// Makes an actor enter a term. Returns its new state, and the properties that it violates or reaches by that.
+    fn enter_term(&self, local: u32, term: u64) -> (u32, u32);
 
     /// Returns the [cause](System::cause) and the [kind](System::kind) of the action that loses this message.
     fn loss(&self, envelope: u32) -> (Option<usize>, u8);
@@ -111,6 +116,8 @@ pub(crate) struct Cell {
     pub fingerprint: u64,
     /// Steps that the actor can take with this state and inbox, computed on first use.
     pub row: OnceLock<Row>,
+    /// Number of the entry in [`Tables::replies`] with all that the actor sends at once, computed on first use.
+    pub replies: OnceLock<u32>,
     pub local: u32,
     pub crashed: bool,
     /// Messages in flight to the actor. In a duplicating network, this is a bit set by ordinal: see [`Arrivals`].
@@ -128,6 +135,7 @@ pub(crate) struct Tables {
     pub network: NetworkKind,
     /// Symmetry group. Contains only the identity if there is no symmetry.
     pub group: Vec<Permutation>,
+    pub reductions: Reductions,
     pub seed: u64,
     pub lossy: bool,
     pub max_crashes: usize,
@@ -147,6 +155,10 @@ pub(crate) struct Tables {
     pub arrivals: Box<[Arrivals]>,
     pub summaries: Interner<Summary>,
     pub send_only: Interner<Box<[SendOnly]>>,
+    /// Lists of messages that are sent at once: index of the receiver, and id of its bundle.
+    pub replies: Interner<Box<[(u32, u32)]>>,
+    /// Results of [`Code::enter_term`], by its arguments.
+    entered: DashMap<(u32, u64), (u32, u32)>,
     pub effects: Interner<Effect>,
     /// Number of actor states, messages and global states created so far. Records the creation order for checkpoints.
     created: AtomicU32,
@@ -175,7 +187,7 @@ impl Tables {
     pub fn new<S: System + ?Sized>(
         system: &S,
         properties: PropertyList,
-        group: Vec<Permutation>,
+        (group, reductions): (Vec<Permutation>, Reductions),
         seed: u64,
     ) -> Tables {
         let model = system.model();
@@ -187,11 +199,12 @@ impl Tables {
             kinds: system.kinds(),
             actors: model.actors.len(),
             network,
+            reductions,
             seed,
             max_crashes: model.max_crashes,
             lossy: model.lossy_network == LossyNetwork::Yes,
             // A dead message at the head of a queue still blocks the messages behind it.
-            removes_dead: system.removes_dead() && network != NetworkKind::Queues,
+            removes_dead: (system.removes_dead() || reductions.term_order) && network != NetworkKind::Queues,
             has_boundary: system.has_boundary(),
             records_history: system.records_history(),
             remembers_last_message: system.remembers_last_message(),
@@ -205,6 +218,8 @@ impl Tables {
             arrivals: model.actors.iter().map(|_| Arrivals::new()).collect(),
             summaries: Interner::new(),
             send_only: Interner::new(),
+            replies: Interner::new(),
+            entered: DashMap::default(),
             effects: Interner::new(),
             created: AtomicU32::new(0),
             globals: Interner::new(),
@@ -301,7 +316,7 @@ impl Machine<'_> {
             + fingerprints
             + self.reactions.bytes()
             + self.globals.bytes()
-            + self.effects_applied.len() * 64
+            + (self.effects_applied.len() + self.entered.len()) * 64
             + self.code.bytes()
     }
 

@@ -6,6 +6,7 @@
 
 mod audit;
 mod state_builder;
+mod term_order;
 
 use std::mem::discriminant;
 use std::sync::{Arc, OnceLock};
@@ -13,6 +14,7 @@ use std::sync::{Arc, OnceLock};
 use stateright::actor::{ActorModelAction, Envelope, Id, Network};
 
 use self::state_builder::StateBuilder;
+use crate::api::reductions::Reductions;
 use crate::api::symmetric::Rewrites;
 use crate::api::symmetry::Permutation;
 use crate::api::system::{Action, Msg, System, Timer};
@@ -35,6 +37,8 @@ pub(crate) struct TypedModel<'a, S: System + ?Sized> {
     rewrites: Option<&'a Rewrites<S::Actor, S::History>>,
     pub properties: Properties<S>,
     pub tables: Tables,
+    /// The only actions to take, besides deliveries that raise a term. `None` to take all.
+    pub guide: Option<Vec<Action<S>>>,
     budgets: Vec<u32>,
     locals: Values<Local<S>>,
     envelopes: Values<Envelope<Msg<S>>>,
@@ -46,11 +50,12 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
         system: &'a S,
         rewrites: Option<&'a Rewrites<S::Actor, S::History>>,
         properties: Properties<S>,
-        group: Vec<Permutation>,
+        reductions: (Vec<Permutation>, Reductions),
         seed: u64,
     ) -> TypedModel<'a, S> {
         TypedModel {
-            tables: Tables::new(system, properties.facts(), group, seed),
+            tables: Tables::new(system, properties.facts(), reductions, seed),
+            guide: None,
             budgets: system.budgets(),
             system,
             rewrites,
@@ -96,6 +101,7 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
             let known = KnownLocal {
                 actor: local.actor,
                 crashed: local.crashed,
+                waits_for: self.waits_for(&local),
                 origin,
                 sequence: self.tables.next_sequence(),
                 keys,
@@ -157,14 +163,7 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
         let storage = local.storage.as_ref().map(|storage| {
             rewrites.map_or_else(|| system.permute_storage(storage, by), |of| (of.storage)(storage, by))
         });
-        Local {
-            actor: by.place(local.actor),
-            state: Arc::new(state),
-            timers,
-            choices,
-            storage,
-            crashed: local.crashed,
-        }
+        Local { actor: by.place(local.actor), state: Arc::new(state), timers, choices, storage, ..*local }
     }
 
     fn permuted_timer(&self, timer: &Timer<S>, by: &Permutation) -> Timer<S> {
@@ -224,6 +223,18 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
         self.local(local).action(event, self.envelope_of(event))
     }
 
+    /// Returns whether the [guide](TypedModel::guide) allows an action. It has no steps into new terms, because the
+    /// reduced search has entered them without a message.
+    fn is_guided(&self, local: &Local<S>, action: &Action<S>) -> bool {
+        let raises_term = || match (self.system.terms(), action) {
+            (Some(terms), ActorModelAction::Deliver { msg, .. }) => {
+                terms.of_message(msg) > terms.of_state(&local.state)
+            }
+            _ => false,
+        };
+        self.guide.as_ref().is_none_or(|guide| guide.contains(action) || raises_term())
+    }
+
     pub fn envelope_of(&self, event: Event) -> Option<&Envelope<Msg<S>>> {
         event.envelope().map(|at| self.envelope(at))
     }
@@ -253,7 +264,10 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
             add_message(envelope);
         }
         for actor in 0..tables.actors {
-            let (local, first) = Local::start(self.system, actor);
+            let mut started = Local::start(self.system, actor);
+            started.0.current_term = self.terms().map(|_| 0);
+            self.audit_order(&started, false);
+            let (local, first) = started;
             locals.push(self.local_number(local, Origin::Start));
             sent.extend(first.into_iter().map(&mut add_message));
         }
@@ -262,6 +276,9 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
             .zip(inboxes)
             .map(|(local, inbox)| machine.cell(local, &machine.without_dead(local, inbox)));
         let mut state: Vec<u32> = cells.collect();
+        if tables.reductions.replies_at_once {
+            machine.send_replies(&mut state, &[], |cell, bundle| machine.add(cell, bundle));
+        }
         let last = match &model.init_network {
             Network::UnorderedDuplicating(_, last) if self.system.remembers_last_message() => last.clone(),
             _ => None,
@@ -289,7 +306,7 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
         // This fingerprint depends on the seed. Fingerprints with different seeds cannot be compared.
         let fingerprint = tables.global_fingerprint(initial[tables.actors]);
         let network = (tables.network as u8, tables.lossy, tables.remembers_last_message);
-        let extent = (tables.has_boundary, system.removes_dead(), tables.records_history);
+        let extent = (tables.has_boundary, system.removes_dead(), tables.records_history, tables.reductions);
         let group: Vec<_> = tables.group.iter().map(Permutation::places).collect();
         let faults = (tables.max_crashes, &self.budgets);
         content_hash(Domain::Summary, &(keys, names, fingerprint, network, extent, group, faults))
@@ -314,17 +331,22 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
             event,
             result: ReactionResult::NoOp,
         };
+        if self.is_too_early(local, event) || !self.is_guided(local, &action) {
+            return reaction;
+        }
         let answer = self.answer(local, event, self.envelope_of(event));
         self.audit(number, event, &answer);
         match answer {
             Err(panic) => reaction.result = ReactionResult::Panic(panic),
             Ok(None) => {}
-            Ok(Some((after, sent))) => {
-                let (id, before) = (Id::from(after.actor), &local.state);
+            Ok(Some(transition)) => {
+                let (id, before) = (Id::from(local.actor), &local.state);
+                let news = self.system.observation(before, &transition.0.state);
+                self.audit_order(&transition, news.is_some());
+                let (after, sent) = transition;
                 if *before != after.state {
                     reaction.findings = self.properties.of_step(id, before, &after.state);
                 }
-                let news = self.system.observation(before, &after.state);
                 let (actor, origin) = (after.actor, Origin::Reaction(number, event));
                 let sent: Vec<u32> =
                     sent.into_iter().map(|sent| self.envelope_number(sent, origin)).collect();
@@ -341,6 +363,10 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
         reaction
     }
 
+    fn enter_term(&self, local: u32, term: u64) -> (u32, u32) {
+        self.enter(local, term)
+    }
+
     fn loss(&self, envelope: u32) -> (Option<usize>, u8) {
         let action = ActorModelAction::Drop(self.envelope(envelope).clone());
         let kind = u8::try_from(self.system.kind(&action)).expect("at most 256");
@@ -349,7 +375,9 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
 
     fn is_dead(&self, local: u32, envelope: u32) -> bool {
         let Envelope { src, dst, msg } = self.envelope(envelope);
-        self.system.is_dead(*dst, &self.local(local).state, *src, msg)
+        let receiver = self.local(local);
+        self.is_outdated(receiver, msg)
+            || self.system.removes_dead() && self.system.is_dead(*dst, &receiver.state, *src, msg)
     }
 
     fn apply_effect(&self, global: u32, number: u32) -> u32 {

@@ -20,7 +20,7 @@ pub(crate) struct CachedCell<'m> {
     pub steps: &'m [Step],
     /// Number of the cell, which identifies the entry.
     number: u32,
-    /// Number of the row's [`Summary`](crate::compile::machine::Summary). The two upper bits are flags.
+    /// Number of the row's [`Summary`](crate::compile::machine::Summary). The three upper bits are flags.
     summary: u32,
     /// Index of the first step that only sends messages: [`Row::send_only_from`](crate::compile::machine::Row::send_only_from).
     pub send_only_from: u32,
@@ -57,6 +57,7 @@ pub(crate) struct ThreadCache<'m> {
 impl CachedCell<'_> {
     const SPECIAL: u32 = 1 << 31;
     const CRASHED: u32 = 1 << 30;
+    const WAITS: u32 = 1 << 29;
     const NONE: CachedCell<'static> = CachedCell {
         fingerprint: 0,
         steps: &[],
@@ -75,7 +76,7 @@ impl CachedCell<'_> {
     /// Returns the id of the cell's `Summary`, which counts its actions for the statistics.
     #[inline]
     pub fn summary(&self) -> u32 {
-        self.summary & (CachedCell::CRASHED - 1)
+        self.summary & (CachedCell::WAITS - 1)
     }
 
     /// Returns whether the cell's actions are counted for each global state: some depend on a budget, or panic.
@@ -87,6 +88,12 @@ impl CachedCell<'_> {
     #[inline]
     pub fn is_crashed(&self) -> bool {
         self.summary & CachedCell::CRASHED != 0
+    }
+
+    /// Returns whether the actor waits for a later term to begin.
+    #[inline]
+    pub fn waits(&self) -> bool {
+        self.summary & CachedCell::WAITS != 0
     }
 }
 
@@ -133,8 +140,10 @@ impl<'m> ThreadCache<'m> {
         let cell = self.machine.tables.cells.get(number);
         let row = self.machine.row_of(number, cell);
         let flag = |is_set: bool, flag: u32| if is_set { flag } else { 0 };
-        let flags = flag(row.is_special, CachedCell::SPECIAL) | flag(cell.crashed, CachedCell::CRASHED);
-        assert!(row.summary < CachedCell::CRASHED, "too many summaries");
+        let flags = flag(row.is_special, CachedCell::SPECIAL)
+            | flag(cell.crashed, CachedCell::CRASHED)
+            | flag(self.machine.locals.get(cell.local).waits_for.is_some(), CachedCell::WAITS);
+        assert!(row.summary < CachedCell::WAITS, "too many summaries");
         CachedCell {
             fingerprint: cell.fingerprint,
             steps: &row.steps,

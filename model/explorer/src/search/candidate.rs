@@ -33,6 +33,8 @@ pub(crate) struct Candidate<const W: usize> {
 }
 
 impl StepId {
+    /// The step in which all actors enter the next term.
+    pub const NEXT_TERM: StepId = StepId(u32::MAX << StepId::STEP_BITS);
     const STEP_BITS: u32 = 22;
     const PANIC: usize = (1 << StepId::STEP_BITS) - 1;
 

@@ -4,12 +4,14 @@ use crate::compile::machine::{Machine, WholeStates};
 use crate::panics;
 
 /// Number of slots in each of a thread's two caches.
-const SLOTS: usize = 1 << 14;
+const SLOTS: usize = 1 << 17;
 
 /// Evaluator of properties for one thread, with its cached results.
 pub(crate) struct Evaluator<'m> {
     machine: Machine<'m>,
-    pairs: Vec<((u32, u32), u32)>,
+    /// Ids of two actor states, and their findings. All ids in the caches are inverted, so that an empty slot is zero,
+    /// and costs no memory until it is used.
+    pairs: Vec<[u32; 3]>,
     /// Keys of the cache `tuples`. Each key consists of the ids of all actors' states.
     keys: Vec<u32>,
     tuples: Vec<u32>,
@@ -24,8 +26,8 @@ impl<'m> Evaluator<'m> {
         let actors = machine.actors;
         Evaluator {
             machine,
-            pairs: vec![((u32::MAX, u32::MAX), 0); SLOTS],
-            keys: vec![u32::MAX; SLOTS * actors],
+            pairs: vec![[0; 3]; SLOTS],
+            keys: vec![0; SLOTS * actors],
             tuples: vec![0; SLOTS],
             locals: vec![0; actors],
             whole_states: machine.code.whole_states(),
@@ -78,12 +80,12 @@ impl<'m> Evaluator<'m> {
     fn pair(&mut self, a: usize, b: usize) -> u32 {
         let key = (self.locals[a], self.locals[b]);
         let at = slot(u64::from(key.0) << 32 | u64::from(key.1));
-        if self.pairs[at].0 != key {
+        if self.pairs[at][..2] != [!key.0, !key.1] {
             let evaluate = || self.machine.code.findings_of_pair(key.0, key.1);
             let findings = catch(&mut self.panic, "a property", evaluate);
-            self.pairs[at] = (key, findings);
+            self.pairs[at] = [!key.0, !key.1, findings];
         }
-        self.pairs[at].1
+        self.pairs[at][2]
     }
 
     fn tuple(&mut self) -> u32 {
@@ -92,10 +94,11 @@ impl<'m> Evaluator<'m> {
             self.locals.iter().fold(0, |hash, &local| crate::store::hash::mix(hash ^ u64::from(local)));
         let at = slot(hash);
         let keys = at * actors..(at + 1) * actors;
-        if self.keys[keys.clone()] != self.locals {
+        let inverted = || self.locals.iter().map(|local| !local);
+        if !self.keys[keys.clone()].iter().copied().eq(inverted()) {
             let evaluate = || self.machine.code.findings_of_all(&self.locals);
             self.tuples[at] = catch(&mut self.panic, "a property", evaluate);
-            self.keys[keys].copy_from_slice(&self.locals);
+            self.keys[keys].iter_mut().zip(inverted()).for_each(|(key, local)| *key = local);
         }
         self.tuples[at]
     }

@@ -75,8 +75,7 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
     /// Returns the actions on a path, after replaying them in stateright's own model and evaluating the property there.
     /// `property` is the index of the property that has a finding at the end. That of a panic is after the last one.
     pub fn actions(&self, path: &NumberedPath, property: usize) -> Result<Vec<Action<S>>, Error> {
-        let steps = path.states.iter().zip(&path.steps);
-        let actions: Vec<_> = steps.map(|(state, via)| self.action_of(state, *via)).collect();
+        let actions = self.unconfirmed_actions(path);
         // A finding in the initial state needs no confirmation.
         let Some(last) = path.steps.last() else { return Ok(actions) };
         let model = self.system.model();
@@ -91,6 +90,24 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
             self.has_result(&property.reads, property.expectation != Expectation::Always, &before, &after)
         });
         is_confirmed.then_some(actions).ok_or(Error::Unconfirmed("the property has another result".into()))
+    }
+
+    /// Returns the actions on a path. The beginning of a term is none.
+    pub fn unconfirmed_actions(&self, path: &NumberedPath) -> Vec<Action<S>> {
+        let steps = path.states.iter().zip(&path.steps).filter(|(_, via)| **via != StepId::NEXT_TERM);
+        steps.map(|(state, via)| self.action_of(state, *via)).collect()
+    }
+
+    /// Returns the actions on a path of a reduced search, and the deliveries that happen at once in its states.
+    pub fn guide_along(&self, path: &NumberedPath) -> Vec<Action<S>> {
+        let (machine, mut guide) = (self.machine(), self.unconfirmed_actions(path));
+        for cell in path.states.iter().flat_map(|state| &state[..machine.actors]) {
+            let cell = machine.cells.get(*cell);
+            guide.extend(
+                machine.reactions_at_once(cell).map(|reaction| self.action(cell.local, reaction.event)),
+            );
+        }
+        guide
     }
 
     /// Returns whether a condition has this `result` in the state `after`, or in the step that leads there.

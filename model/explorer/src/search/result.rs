@@ -5,7 +5,7 @@ use stateright::Expectation;
 use super::Search;
 use crate::api::error::Error;
 use crate::api::report::{Coverage, Distribution, Level, Limit, PANIC, Progress, Report, Spilled};
-use crate::api::system::{Discovery, Erased, System};
+use crate::api::system::{Action, Discovery, Erased, System};
 use crate::compile::sort::sort_short;
 use crate::compile::typed::TypedModel;
 use crate::search::path::NumberedPath;
@@ -15,6 +15,7 @@ pub(crate) struct Numbered {
     pub progress: Progress,
     pub full_states: u64,
     pub symmetry: usize,
+    pub premise_pairs: (u64, u64),
     pub depth: u32,
     pub limit: Option<Limit>,
     pub discoveries: Vec<NumberedDiscovery>,
@@ -35,14 +36,28 @@ pub(crate) struct NumberedDiscovery {
     pub message: Option<String>,
 }
 
+/// Function that finds the violation of the named property without reductions, guided by some actions.
+type FindAgain<'f, S> = &'f dyn Fn(&str, Vec<Action<S>>) -> Result<Vec<Action<S>>, Error>;
+
 impl Numbered {
     /// Returns the final report. Translates the paths to actions, and confirms them with stateright's own model.
-    pub fn report<S: System>(self, model: &TypedModel<Erased<S>>) -> Result<Report<S>, Error> {
+    ///
+    /// With reductions, `find_again` does that for a violation.
+    pub fn report<S: System>(
+        self,
+        model: &TypedModel<Erased<S>>,
+        find_again: FindAgain<S>,
+    ) -> Result<Report<S>, Error> {
         let mut discoveries = Vec::new();
-        for NumberedDiscovery { property, path, message } in self.discoveries {
-            let (path, property) = (model.actions(&path, property)?, model.properties.list.get(property));
+        for NumberedDiscovery { property: index, path, message } in self.discoveries {
+            let property = model.properties.list.get(index);
             let is_violation = property.is_none_or(|property| property.expectation == Expectation::Always);
             let property = property.map_or(PANIC, |property| property.name);
+            let path = match (model.tables.reductions.any(), is_violation) {
+                (false, _) => model.actions(&path, index)?,
+                (true, true) => find_again(property, model.guide_along(&path))?,
+                (true, false) => model.unconfirmed_actions(&path),
+            };
             discoveries.push(Discovery { property, is_violation, path, message });
         }
         sort_short(&mut discoveries, |a, b| b.is_violation.cmp(&a.is_violation));
@@ -50,6 +65,8 @@ impl Numbered {
             progress: self.progress,
             full_states: self.full_states,
             symmetry: self.symmetry,
+            reductions: model.tables.reductions,
+            premise_pairs: self.premise_pairs,
             depth: self.depth,
             limit: self.limit,
             discoveries,
@@ -91,6 +108,7 @@ impl<const W: usize> Search<'_, W> {
             depth: self.levels.iter().rfind(|level| level.states > 0).map_or(0, |level| level.depth),
             full_states: if group > 1 { tally.full } else { progress.states },
             symmetry: group,
+            premise_pairs: (0, 0),
             limit: self.limit,
             discoveries,
             coverage: coverage.collect(),

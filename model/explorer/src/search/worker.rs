@@ -18,7 +18,7 @@ use crate::panics::catch;
 use crate::search::cache::{CachedCell, ThreadCache};
 use crate::search::candidate::{Candidate, LastStep, StepId};
 use crate::search::evaluator::Evaluator;
-use crate::search::fingerprint::{OrbitFingerprints, table_key};
+use crate::search::fingerprint::{OrbitFingerprints, fingerprint, table_key};
 use crate::search::known::Known;
 use crate::search::partition::{Partition, Queries};
 use crate::search::tally::{Tally, Totals};
@@ -280,6 +280,9 @@ impl<'m, const W: usize> Worker<'m, W> {
                 }
             }
         }
+        if cells.iter().any(CachedCell::waits) {
+            self.begin_next_term(level, state, at);
+        }
         if machine.lossy {
             self.lose_undeliverable(level, state, fingerprint, at);
         }
@@ -370,6 +373,12 @@ impl<'m, const W: usize> Worker<'m, W> {
         from: &State<W>,
     ) {
         self.tally.generated += 1;
+        if level.machine.reductions.replies_at_once {
+            level
+                .machine
+                .send_replies(&mut candidate.state, from, |cell, bundle| self.cache.add(cell, bundle).0);
+            candidate.fingerprint = fingerprint(level.machine, &candidate.state);
+        }
         if u64::from(findings) & !level.reported != 0 {
             self.record_discovery(level, findings, &candidate);
         }
@@ -381,6 +390,19 @@ impl<'m, const W: usize> Worker<'m, W> {
             }
             self.batch.push(candidate);
         }
+    }
+
+    /// Takes the step in which all actors enter the next term.
+    fn begin_next_term(&mut self, level: &Level<W>, state: &State<W>, parent: u32) {
+        let mut next = *state;
+        let Some(findings) = level.machine.begin_next_term(&mut next) else { return };
+        let (fingerprint, via) = (fingerprint(level.machine, &next), StepId::NEXT_TERM);
+        self.queue_candidate(
+            level,
+            Candidate { fingerprint, check: 0, state: next, parent, via },
+            findings,
+            state,
+        );
     }
 
     /// Takes the steps in which the network loses a message to an actor that does not exist.
@@ -471,9 +493,12 @@ impl<'m, const W: usize> Worker<'m, W> {
         let machine = level.machine;
         self.tally.fresh += 1;
         let cells = &candidate.state[..machine.actors];
-        let findings = if level.known.symmetric {
+        if level.known.symmetric {
             self.orbit.compute(machine, &candidate.state);
             self.tally.full += self.orbit.orbit_size();
+        }
+        // The parent was evaluated under the same names, because a state is stored as it was first reached.
+        let findings = if candidate.via == StepId::NEXT_TERM {
             self.evaluator.of_actors(cells, None)
         } else if candidate.via.changes_actor() {
             self.evaluator.of_actors(cells, Some(candidate.via.actor()))

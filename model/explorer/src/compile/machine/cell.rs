@@ -125,8 +125,14 @@ impl Machine<'_> {
             let known = self.locals.get(local);
             let (inbox, crashed) = (inbox(), known.crashed);
             self.inbox_words.fetch_add(inbox.len() as u64, Ordering::Relaxed);
-            let cell =
-                Cell { fingerprint: fold(key, self.seed), row: OnceLock::new(), local, crashed, inbox };
+            let cell = Cell {
+                fingerprint: fold(key, self.seed),
+                row: OnceLock::new(),
+                replies: OnceLock::new(),
+                local,
+                crashed,
+                inbox,
+            };
             if self.group.len() > 1 {
                 let messages = self.messages(&cell);
                 self.set_fingerprints(self.cell_fingerprints.make_all(number), |by| match by {

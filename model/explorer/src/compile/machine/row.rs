@@ -166,7 +166,7 @@ impl<'m> Machine<'m> {
         };
         if reaction.effect == 0 {
             summary.count_unconditional(reaction.kind);
-            if next == number && reaction.sends.is_empty() {
+            if next == number && (reaction.sends.is_empty() || self.happens_at_once(cell.local, reaction)) {
                 summary.self_loops += 1;
                 return None;
             }

@@ -70,7 +70,7 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
             Event::Deliver(at) | Event::Drop(at) => self.tables.envelopes.key(at) as u64,
             Event::Timeout(at) => u64::from(at),
             Event::Choose(key, at) => u64::from(key) << 32 | u64::from(at),
-            Event::Crash | Event::Recover => 0,
+            Event::Crash | Event::Recover | Event::Enter(_) => 0,
         };
         mix(self.tables.locals.key(local) as u64 ^ mix(of_event))
     }
@@ -145,7 +145,7 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         }
     }
 
-    fn in_order<'e>(&self, sent: &'e [Envelope<Msg<S>>]) -> Vec<&'e Envelope<Msg<S>>> {
+    pub(super) fn in_order<'e>(&self, sent: &'e [Envelope<Msg<S>>]) -> Vec<&'e Envelope<Msg<S>>> {
         let mut sorted: Vec<_> = sent.iter().collect();
         if self.tables.network == NetworkKind::Queues {
             sort_short(&mut sorted, |a, b| a.dst.cmp(&b.dst));

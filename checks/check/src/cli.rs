@@ -12,13 +12,13 @@ use raftlab_checker::catalogue::Tier;
 use raftlab_cli::Common;
 use raftlab_core::Body;
 
-use self::bounds::BoundsArgs;
+pub use self::bounds::BoundsArgs;
 pub use self::search::engine_name;
 use self::search::{EngineArgs, SearchArgs};
 
 /// Explores every reachable state of small Raft clusters, and prints the shortest execution that violates a property.
 ///
-/// Without a command, runs all checks with small bounds. This takes about three minutes on two cores.
+/// Without a command, runs all checks with small bounds. This takes about two minutes on two cores.
 #[derive(Debug, Parser)]
 #[command(name = "check", version, after_help = EXAMPLES, max_term_width = 100)]
 pub struct Cli {
@@ -51,7 +51,7 @@ Exit codes:
 /// The commands of `check`.
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// List the checks, rules, properties or witnesses
+    /// List the checks, rules, properties or witnesses, or where features meet
     List {
         /// Kind of list
         #[arg(value_enum, default_value_t)]
@@ -88,6 +88,8 @@ pub enum Listed {
     Properties,
     /// Witnesses: situations that a search must reach.
     Witnesses,
+    /// Pairs of features, and the world in which each pair meets.
+    Matrix,
 }
 
 /// Arguments of `check run`.
@@ -200,6 +202,12 @@ pub struct FormatArgs {
 pub struct ExploreArgs {
     /// Name of a check
     pub check: String,
+    /// Tier of the world to open
+    #[arg(long, value_parser = one_of(TIERS), default_value = "quick", conflicts_with_all = ["at", "without"])]
+    pub tier: Tier,
+    /// World to open, counted from 1; `check list -v` lists them
+    #[arg(long, value_name = "N", default_value_t = 1, conflicts_with_all = ["at", "without"])]
+    pub world: usize,
     /// Disable this rule, and use the small cluster in which that causes a violation
     #[arg(long, value_name = "RULE", conflicts_with = "at")]
     pub without: Option<String>,

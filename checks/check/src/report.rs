@@ -173,6 +173,7 @@ impl WorldReport {
         let mut lines = vec![format!("check   {:13} {}", self.check.name, wrap_list(&self.bounds, 22))];
         if let Ok(result) = &self.result {
             lines.push(format!("search  {} · {}", result.ending(), engine(result, plan)));
+            lines.extend(reductions(result, plan).map(|line| format!("        {}", wrap_list(&line, 8))));
             lines
                 .extend(figures(&result.report).iter().map(|line| format!("        {}", wrap_list(line, 8))));
             let shown = properties(result).into_iter().filter(|property| !(only_problems && property.holds));
@@ -226,6 +227,7 @@ fn counts(result: &SearchResult, plan: &Plan) -> Value {
     });
     json!({
         "engine": engine_name(plan.engine), "threads": plan.threads, "symmetry": result.report.symmetry,
+        "reductions": result.report.reductions, "premise_pairs": result.report.premise_pairs,
         "told_apart_by": if is_exact(plan) { "states" } else { "fingerprints" },
         "states": progress.states, "states_full": result.report.full_states, "generated": progress.generated,
         "depth": result.report.depth, "seconds": progress.elapsed.as_secs_f64(), "peak_bytes": result.report.peak_bytes,
@@ -248,6 +250,23 @@ fn engine(result: &SearchResult, plan: &Plan) -> String {
         _ => "",
     };
     format!("{}, {threads}{symmetry}", engine_name(plan.engine))
+}
+
+/// Names the reductions that were used, and says why term order was not.
+fn reductions(SearchResult { report, setup, .. }: &SearchResult, plan: &Plan) -> Option<String> {
+    let order = match setup.why_not_in_term_order() {
+        _ if report.reductions.term_order => match report.premise_pairs {
+            (0, _) => " · one term after another".to_string(),
+            (checked, all) => format!(
+                " · one term after another · its premises were checked in {} of {} cases",
+                grouped(checked),
+                grouped(all)
+            ),
+        },
+        _ if !plan.reductions.term_order || plan.cluster.is_some() => String::new(),
+        why => format!(" · no term order: {}", why.unwrap_or("it has failed, as the warning above says")),
+    };
+    report.reductions.any().then(|| format!("replies at once{order}"))
 }
 
 /// Returns lines about the size and the cost of a search, about what it moved to disk, and about its processes.

@@ -188,10 +188,33 @@ fn every_deep_world_can_be_searched() {
     assert!(lines.contains("INCOMPLETE") && !lines.contains("ERROR"), "{lines}");
 }
 
+/// Tables are restored by running the steps again, and the beginning of a term is one of them.
+#[test]
+fn a_search_in_term_order_can_be_resumed() {
+    let run = |flags: &[&str]| {
+        let world = ["run", "replication", "--world", "7", "-w", "json"];
+        json(&check("ordered", &[&world[..], flags].concat()))["checks"][0].clone()
+    };
+    let complete = run(&[]);
+    assert_eq!(complete["reductions"]["term_order"], true);
+    assert_eq!(run(&["--max-states", "5000", "--checkpoint", "here"])["verdict"], "INCOMPLETE");
+    let resumed = run(&["--resume", "here"]);
+    for field in ["verdict", "states", "generated", "depth", "levels"] {
+        assert_eq!(resumed[field], complete[field], "{field}");
+    }
+}
+
+#[test]
+fn the_matrix_fits_into_a_narrow_terminal_and_explains_its_gaps() {
+    let text = stdout(&check("lists", &["list", "matrix"]));
+    assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
+    assert!(text.contains("*  it needs a second server"), "{text}");
+}
+
 /// A search that continues on disk has the same result as one in memory.
 #[test]
 fn a_search_can_continue_on_disk() {
-    let world = ["run", "replication", "--world", "7", "--symmetry", "off", "-w", "json"];
+    let world = ["run", "replication", "--world", "7", "--symmetry", "off", "--reduce", "none", "-w", "json"];
     let complete = json(&check("spilled", &[&world[..], &["--fingerprints"]].concat()))["checks"][0].clone();
     let memory = (complete["peak_bytes"].as_u64().expect("bytes") / 8 * 7).to_string();
     let limited = check("spilled", &[&world[..], &["--fingerprints", "--max-memory", &memory]].concat());
@@ -346,8 +369,6 @@ fn mistyped_names_get_suggestions() {
 fn a_trivial_search_prints_a_warning() {
     let output = check("trivial", &["run", "election", "--max-term", "0"]);
     assert!(stderr(&output).contains("trivial: 0 terms"), "{}", stderr(&output));
-    let output = check("trivial", &["run", "election", "--servers", "1"]);
-    assert!(stderr(&output).contains("trivial: 1 server"), "{}", stderr(&output));
 }
 
 /// All commands with these flags reject invalid bounds.
@@ -576,7 +597,7 @@ fn random_walks_and_errors_fit_into_a_narrow_terminal() {
 
 #[test]
 fn lists_completions_and_manual_are_printed() {
-    for what in ["checks", "rules", "properties", "witnesses"] {
+    for what in ["checks", "rules", "properties", "witnesses", "matrix"] {
         let output = check("lists", &["list", what, "-w", "json"]);
         assert!(json(&output)["rows"].as_array().is_some_and(|rows| rows.len() > 3), "{what}");
     }

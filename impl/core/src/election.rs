@@ -130,10 +130,12 @@ impl Raft {
     pub(crate) fn handle_request_vote(&mut self, candidate: NodeId, last: LogId, effects: &mut Effects) {
         let may_vote = guard!(self, OneVotePerTerm, self.voted_for.is_none_or(|vote| vote == candidate));
         let granted = rule!(self, NonVotersVote, may_vote && self.is_candidate_up_to_date(last));
+        if guard!(self, RefusalKeepsTimer, granted) {
+            effects.restart.push(Timer::Election);
+        }
         if granted {
             // `step` adds the disk write for this vote, and the reply waits for that write.
             self.voted_for = Some(candidate);
-            effects.restart.push(Timer::Election);
             if matches!(self.role, Role::PreCandidate { .. }) {
                 // Late pre-votes must not start an election against the candidate that just got this vote.
                 self.become_follower(None, effects);

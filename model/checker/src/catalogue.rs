@@ -11,9 +11,14 @@
 //! A search that never leaves the initial state finds no violation either. Each world therefore lists its **witnesses**:
 //! situations that the search must reach, such as "an entry was truncated". If one is missing, the verdict is VACUOUS.
 //!
-//! To add a world, write its bounds and its witnesses into the list below. `check run NAME` shows how many states it
-//! takes: all quick worlds together take about three minutes on two cores, all deep ones within ten minutes and 4 GiB.
-//! A world that needs more ends as INCOMPLETE.
+//! The [`matrix`] generates the worlds in which two features meet. To add another world, write its bounds and its
+//! witnesses into the list below. `check run NAME` shows how many states it takes: all quick worlds together take about two
+//! minutes on two cores. A world that does not fit belongs into the deep tier.
+
+mod liveness;
+pub mod matrix;
+
+use std::sync::LazyLock;
 
 #[allow(clippy::wildcard_imports, reason = "the table uses every witness")]
 use raftlab_model::witness::*;
@@ -21,8 +26,11 @@ use raftlab_model::{Bounds, Property, Setup};
 use raftlab_units::Failure;
 use raftlab_units::suggest::unknown;
 
+#[allow(clippy::wildcard_imports, reason = "the table uses most liveness properties")]
+use self::liveness::*;
+
 /// One subject, such as elections, explored in several worlds (small clusters with bounds).
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Check {
     /// Name on the command line.
     pub name: &'static str,
@@ -59,10 +67,13 @@ pub enum Tier {
     Deep,
 }
 
-/// All checks.
+/// All checks: those below, and the generated one.
+pub static CHECKS: LazyLock<Vec<Check>> = LazyLock::new(|| [BY_HAND, &[matrix::check()]].concat());
+
+/// Checks whose worlds are picked by hand: they go deep into one subject, or have what the [`matrix`] lacks.
 // A table: the bounds of a world on one line, its witnesses on the next.
 #[rustfmt::skip]
-pub const CHECKS: &[Check] = &[
+const BY_HAND: &[Check] = &[
     Check {
         name: "election",
         explores: "three servers elect leaders in several terms",
@@ -71,20 +82,17 @@ pub const CHECKS: &[Check] = &[
             world("3 servers · terms <= 2",
                 &[LEADER_ELECTED, RIVAL_CANDIDATES, VOTE_CAST, SECOND_LEADER, TWO_LEADERS_AT_ONCE,
                   LEADER_STEPPED_DOWN, OLDER_TERM_NOT_COMMITTED]),
-            world("3 servers · terms <= 3 · timeouts <= 3",
-                &[SECOND_LEADER, ENTRY_TRUNCATED, NEXT_INDEX_DECREMENTED, OLDER_TERM_COMMITTED,
-                  OLDER_TERM_NOT_COMMITTED]),
             world("3 servers · terms <= 3",
-                &[SECOND_LEADER, ENTRY_TRUNCATED, NEXT_INDEX_DECREMENTED, OLDER_TERM_COMMITTED,
-                  OLDER_TERM_NOT_COMMITTED]),
-            world("3 servers · terms <= 4 · timeouts <= 4",
                 &[SECOND_LEADER, ENTRY_TRUNCATED, NEXT_INDEX_DECREMENTED, OLDER_TERM_COMMITTED,
                   OLDER_TERM_NOT_COMMITTED]),
             world("3 servers · terms <= 2 · timeouts <= 3 · unreduced",
                 &[SECOND_LEADER, ENTRY_TRUNCATED]),
+            world("3 servers · terms <= 4",
+                &[SECOND_LEADER, ENTRY_TRUNCATED, NEXT_INDEX_DECREMENTED, OLDER_TERM_COMMITTED,
+                  OLDER_TERM_NOT_COMMITTED]),
         ],
         deep: &[
-            world("3 servers · terms <= 4",
+            world("3 servers · terms <= 5",
                 &[SECOND_LEADER, ENTRY_TRUNCATED, NEXT_INDEX_DECREMENTED, OLDER_TERM_COMMITTED,
                   OLDER_TERM_NOT_COMMITTED]),
         ],
@@ -97,12 +105,12 @@ pub const CHECKS: &[Check] = &[
         quick: &[
             world("5 servers · terms <= 1",
                 &[LEADER_ELECTED, RIVAL_CANDIDATES, VOTE_CAST, NOOP_COMMITTED]),
-            world("5 servers · terms <= 2 · timeouts <= 2",
-                &[SECOND_LEADER, TWO_LEADERS_AT_ONCE, LEADER_STEPPED_DOWN, ENTRY_TRUNCATED]),
+            world("5 servers · terms <= 2",
+                &[RIVAL_CANDIDATES, SECOND_LEADER, LEADER_STEPPED_DOWN, ENTRY_TRUNCATED]),
         ],
         deep: &[
-            world("5 servers · terms <= 2",
-                &[RIVAL_CANDIDATES, SECOND_LEADER, TWO_LEADERS_AT_ONCE, LEADER_STEPPED_DOWN, ENTRY_TRUNCATED]),
+            world("5 servers · terms <= 3 · timeouts <= 3",
+                &[RIVAL_CANDIDATES, SECOND_LEADER, ENTRY_TRUNCATED, OLDER_TERM_COMMITTED]),
         ],
         walked: None,
     },
@@ -138,9 +146,6 @@ pub const CHECKS: &[Check] = &[
                 &[SECOND_LEADER, NEXT_INDEX_DECREMENTED]),
         ],
         deep: &[
-            world("3 servers · terms <= 4 · timeouts <= 4 · proposals <= 1",
-                &[COMMAND_COMMITTED, FOLLOWER_COMMITTED, ENTRY_TRUNCATED, NEXT_INDEX_DECREMENTED,
-                  OLDER_TERM_COMMITTED]),
             world("3 servers · terms <= 3 · timeouts <= 3 · proposals <= 2",
                 &[TWO_COMMANDS_COMMITTED, FOLLOWER_COMMITTED, ENTRY_TRUNCATED, NEXT_INDEX_DECREMENTED,
                   OLDER_TERM_COMMITTED]),
@@ -155,13 +160,13 @@ pub const CHECKS: &[Check] = &[
         explores: "five servers replicate client commands",
         why: "an entry is committed, but fewer than three servers have stored it",
         quick: &[
-            world("5 servers · terms <= 1 · proposals <= 2",
-                &[RIVAL_CANDIDATES, COMMAND_COMMITTED, TWO_COMMANDS_COMMITTED, FOLLOWER_COMMITTED]),
-        ],
-        deep: &[
             world("5 servers · terms <= 2 · timeouts <= 2 · proposals <= 1",
                 &[SECOND_LEADER, COMMAND_COMMITTED, FOLLOWER_COMMITTED, ENTRY_TRUNCATED, NEXT_INDEX_DECREMENTED,
                   OLDER_TERM_COMMITTED]),
+        ],
+        deep: &[
+            world("5 servers · terms <= 1 · proposals <= 2",
+                &[RIVAL_CANDIDATES, COMMAND_COMMITTED, TWO_COMMANDS_COMMITTED, FOLLOWER_COMMITTED]),
         ],
         walked: None,
     },
@@ -219,7 +224,7 @@ pub const CHECKS: &[Check] = &[
                 &[SECOND_LEADER, LEADER_REELECTED, LEADER_CRASHED, UNSYNCED_WRITES_LOST, COMMIT_SURVIVED_CRASH,
                   ENTRY_TRUNCATED]),
             world("3 servers · terms <= 2 · proposals <= 1 · crashes <= 1 · entries per message <= 2",
-                &[COMMAND_COMMITTED, LEADER_REELECTED, LEADER_CRASHED, COMMIT_SURVIVED_CRASH, ENTRY_TRUNCATED]),
+                &[COMMAND_COMMITTED, LEADER_CRASHED, COMMIT_SURVIVED_CRASH, ENTRY_TRUNCATED]),
             world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · crashes <= 1 · buffered disk",
                 &[COMMAND_COMMITTED, SECOND_LEADER, LEADER_REELECTED, LEADER_CRASHED, UNSYNCED_WRITES_LOST,
                   COMMIT_SURVIVED_CRASH, ENTRY_TRUNCATED]),
@@ -229,14 +234,20 @@ pub const CHECKS: &[Check] = &[
                 &[COMMAND_COMMITTED, FOLLOWER_COMMITTED, SECOND_LEADER]),
             world("3 servers · terms <= 1 · timeouts <= 1 · crashes <= 1 · buffered disk · unreduced",
                 &[LEADER_ELECTED, NOOP_COMMITTED, UNSYNCED_WRITES_LOST, COMMIT_SURVIVED_CRASH]),
+            world("3 servers · terms <= 4 · crashes <= 2",
+                &[LEADER_CRASHED, COMMIT_SURVIVED_CRASH, ENTRY_TRUNCATED, OLDER_TERM_COMMITTED]),
+            world("3 servers · terms <= 4 · timeouts <= 4 · proposals <= 1 · crashes <= 1",
+                &[COMMAND_COMMITTED, LEADER_CRASHED, ENTRY_TRUNCATED, OLDER_TERM_COMMITTED, OLDER_TERM_NOT_COMMITTED]),
         ],
         deep: &[
             world("3 servers · terms <= 3 · proposals <= 1 · crashes <= 1",
-                &[COMMAND_COMMITTED, LEADER_REELECTED, LEADER_CRASHED, COMMIT_SURVIVED_CRASH, ENTRY_TRUNCATED,
+                &[COMMAND_COMMITTED, LEADER_CRASHED, COMMIT_SURVIVED_CRASH, ENTRY_TRUNCATED,
                   OLDER_TERM_COMMITTED]),
             world("3 servers · terms <= 2 · proposals <= 2 · heartbeats <= 1 · crashes <= 1",
-                &[TWO_COMMANDS_COMMITTED, LEADER_REELECTED, LEADER_CRASHED, COMMIT_SURVIVED_CRASH, ENTRY_TRUNCATED,
+                &[TWO_COMMANDS_COMMITTED, LEADER_CRASHED, COMMIT_SURVIVED_CRASH, ENTRY_TRUNCATED,
                   NEXT_INDEX_DECREMENTED]),
+            world("3 servers · terms <= 3 · timeouts <= 3 · proposals <= 3 · crashes <= 2",
+                &[TWO_COMMANDS_COMMITTED, LEADER_CRASHED, COMMIT_SURVIVED_CRASH, ENTRY_TRUNCATED, OLDER_TERM_COMMITTED]),
         ],
         walked: None,
     },
@@ -246,7 +257,7 @@ pub const CHECKS: &[Check] = &[
         why: "a restarted server votes twice in one term",
         quick: &[
             world("5 servers · terms <= 2 · timeouts <= 2 · crashes <= 1",
-                &[SECOND_LEADER, LEADER_REELECTED, LEADER_CRASHED, COMMIT_SURVIVED_CRASH, ENTRY_TRUNCATED]),
+                &[SECOND_LEADER, LEADER_CRASHED, COMMIT_SURVIVED_CRASH, ENTRY_TRUNCATED]),
         ],
         deep: &[
             world("5 servers · terms <= 1 · proposals <= 2 · crashes <= 1",
@@ -268,15 +279,15 @@ pub const CHECKS: &[Check] = &[
             world("3 servers · terms <= 1 · crashes <= 1 · buffered disk · pre-vote",
                 &[PRE_VOTE_WON, PRE_VOTE_ABANDONED, LEADER_CONTACT_LOST, LEADER_CRASHED, UNSYNCED_WRITES_LOST,
                   COMMIT_SURVIVED_CRASH]),
-            world("3 servers · terms <= 2 · timeouts <= 3 · proposals <= 1 · crashes <= 1 · pre-vote",
-                &[PRE_VOTE_WON, PRE_VOTE_ABANDONED, LEADER_CONTACT_LOST, COMMAND_COMMITTED, SECOND_LEADER,
-                  ENTRY_TRUNCATED, COMMIT_SURVIVED_CRASH]),
             live_world("3 servers · terms <= 2 · timeouts <= 3 · pre-vote",
                 &[PRE_VOTE_WON, PRE_VOTE_ABANDONED, SECOND_LEADER, ENTRY_TRUNCATED],
                 &[LEADER_EMERGES, MAJORITY_SUFFICES, REJOIN_DOES_NOT_DISRUPT, DEAF_SERVER_CANNOT_DEPOSE,
                   CUT_LINK_CANNOT_DEPOSE]),
         ],
         deep: &[
+            world("3 servers · terms <= 2 · timeouts <= 3 · proposals <= 1 · crashes <= 1 · pre-vote",
+                &[PRE_VOTE_WON, PRE_VOTE_ABANDONED, LEADER_CONTACT_LOST, COMMAND_COMMITTED, SECOND_LEADER,
+                  ENTRY_TRUNCATED, COMMIT_SURVIVED_CRASH]),
             world("3 servers · terms <= 2 · proposals <= 1 · pre-vote",
                 &[PRE_VOTE_WON, PRE_VOTE_ABANDONED, LEADER_CONTACT_LOST, COMMAND_COMMITTED, SECOND_LEADER,
                   ENTRY_TRUNCATED]),
@@ -289,7 +300,7 @@ pub const CHECKS: &[Check] = &[
         why: "a leader that can no longer commit blocks the cluster",
         quick: &[
             world("3 servers · terms <= 2 · check-quorum",
-                &[STEPPED_DOWN_IN_TERM, SECOND_LEADER, TWO_LEADERS_AT_ONCE, ENTRY_TRUNCATED]),
+                &[STEPPED_DOWN_IN_TERM, SECOND_LEADER, ENTRY_TRUNCATED]),
             world("3 servers · terms <= 2 · timeouts <= 2 · buffered disk · check-quorum",
                 &[STEPPED_DOWN_IN_TERM, SECOND_LEADER, ENTRY_TRUNCATED]),
             world("3 servers · terms <= 2 · timeouts <= 3 · crashes <= 1 · pre-vote · check-quorum · disregard-votes",
@@ -297,14 +308,20 @@ pub const CHECKS: &[Check] = &[
             live_world("3 servers · terms <= 1 · proposals <= 1 · check-quorum",
                 &[STEPPED_DOWN_IN_TERM, COMMAND_COMMITTED],
                 &[LEADER_EMERGES, MAJORITY_SUFFICES, STALLED_DISK_REPLACED]),
-            live_world("5 servers · terms <= 1 · timeouts <= 1 · pre-vote · check-quorum",
-                &[PRE_VOTE_WON, STEPPED_DOWN_IN_TERM],
-                &[ONE_LINK_LEADER_REPLACED]),
+            // The settings that servers ship with.
+            world("3 servers · terms <= 1 · timeouts <= 2 · proposals <= 1 · crashes <= 1 · buffered disk · pre-vote · check-quorum",
+                &[PRE_VOTE_WON, STEPPED_DOWN_IN_TERM, COMMAND_COMMITTED, UNSYNCED_WRITES_LOST, COMMIT_SURVIVED_CRASH]),
         ],
         deep: &[
             world("3 servers · terms <= 2 · pre-vote · check-quorum · disregard-votes",
                 &[PRE_VOTE_WON, PRE_VOTE_ABANDONED, LEADER_CONTACT_LOST, STEPPED_DOWN_IN_TERM, SECOND_LEADER,
                   ENTRY_TRUNCATED]),
+            world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · crashes <= 1 · buffered disk · pre-vote · check-quorum",
+                &[PRE_VOTE_WON, STEPPED_DOWN_IN_TERM, COMMAND_COMMITTED, UNSYNCED_WRITES_LOST, COMMIT_SURVIVED_CRASH,
+                  SECOND_LEADER]),
+            live_world("5 servers · terms <= 1 · timeouts <= 1 · pre-vote · check-quorum",
+                &[PRE_VOTE_WON, STEPPED_DOWN_IN_TERM],
+                &[ONE_LINK_LEADER_REPLACED]),
         ],
         walked: None,
     },
@@ -321,9 +338,9 @@ pub const CHECKS: &[Check] = &[
             live_world("2 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · transfers <= 1 · pre-vote · disregard-votes",
                 &[TRANSFERRED, TRANSFER_ABANDONED, SECOND_LEADER],
                 &[LEADER_EMERGES, TRANSFER_SUCCEEDS]),
-            world("3 servers · terms <= 3 · timeouts <= 1 · transfers <= 2",
-                &[TRANSFER_ABANDONED, SECOND_LEADER, LEADER_REELECTED]),
-            live_world("3 servers · terms <= 2 · timeouts <= 1 · heartbeats <= 1 · transfers <= 2",
+            world("3 servers · terms <= 3 · timeouts <= 3 · transfers <= 2",
+                &[TRANSFER_ABANDONED, SECOND_LEADER]),
+            live_world("3 servers · terms <= 2 · timeouts <= 2 · heartbeats <= 1 · transfers <= 2",
                 &[TRANSFER_REPLACED, TRANSFER_ABANDONED, SECOND_LEADER],
                 &[LEADER_EMERGES, TIMEOUT_NOW_RESENT]),
         ],
@@ -348,25 +365,18 @@ pub const CHECKS: &[Check] = &[
                   SECOND_LEADER]),
             world("4 servers · terms <= 2 · timeouts <= 2 · changes <= 1",
                 &[VOTER_LEFT, CHANGE_COMMITTED, CHANGE_ROLLED_BACK, LEADER_REMOVED_ITSELF, SECOND_LEADER]),
-            world("5 servers · 4 initial voters · terms <= 1 · timeouts <= 1 · changes <= 2",
-                &[LEARNER_JOINED, LEARNER_PROMOTED, VOTER_LEFT, TWO_CHANGES_COMMITTED, LEADER_REMOVED_ITSELF]),
             world("3 servers · terms <= 2 · timeouts <= 2 · crashes <= 1 · changes <= 1",
-                &[VOTER_LEFT, CHANGE_COMMITTED, CHANGE_ROLLED_BACK, LEADER_REMOVED_ITSELF, LEADER_REELECTED,
-                  COMMIT_SURVIVED_CRASH]),
+                &[VOTER_LEFT, CHANGE_COMMITTED, CHANGE_ROLLED_BACK, LEADER_REMOVED_ITSELF, COMMIT_SURVIVED_CRASH]),
             world("3 servers · 2 initial voters · terms <= 1 · timeouts <= 1 · crashes <= 1 · changes <= 2 · buffered disk",
                 &[LEARNER_JOINED, LEARNER_PROMOTED, VOTER_LEFT, TWO_CHANGES_COMMITTED, UNSYNCED_WRITES_LOST,
                   COMMIT_SURVIVED_CRASH]),
             live_world("3 servers · 2 initial voters · terms <= 2 · timeouts <= 2 · changes <= 2 · disregard-votes",
                 &[LEARNER_PROMOTED, VOTER_LEFT],
                 &[LEADER_EMERGES, MAJORITY_SUFFICES, MAJORITY_SUFFICES_WITHOUT_N1, LEADERSHIP_STABLE]),
-            world("3 servers · terms <= 2 · timeouts <= 1 · transfers <= 1 · changes <= 1",
+            world("3 servers · terms <= 2 · timeouts <= 2 · transfers <= 1 · changes <= 1",
                 &[VOTER_LEFT, CHANGE_COMMITTED, SECOND_LEADER]),
-            world("3 servers · terms <= 2 · timeouts <= 2 · changes <= 1 · reads <= 1",
-                &[VOTER_LEFT, CHANGE_COMMITTED, READ_AFTER_ROUND, READ_AT_REPLACED_LEADER]),
             world("2 servers · terms <= 2 · timeouts <= 2 · changes <= 3 · unreduced",
                 &[VOTER_LEFT, LEARNER_JOINED, LEARNER_PROMOTED, TWO_CHANGES_COMMITTED]),
-            world("3 servers · terms <= 2 · timeouts <= 2 · changes <= 1 · reads <= 1 · clock ticks <= 1 · skew <= 1 · lease reads (promise 3, drift 2)",
-                &[VOTER_LEFT, CHANGE_COMMITTED, READ_WITHOUT_ROUND, SECOND_LEADER]),
             live_world("2 servers · terms <= 1 · timeouts <= 1 · crashes <= 1 · changes <= 1 · disregard-votes",
                 &[VOTER_LEFT],
                 &[LEADER_EMERGES, REMOVED_SERVER_FALLS_SILENT]),
@@ -375,7 +385,7 @@ pub const CHECKS: &[Check] = &[
                 &[LEADER_EMERGES, READS_ANSWERED]),
             world("3 servers · terms <= 1 · timeouts <= 1 · changes <= 1 · unreduced",
                 &[VOTER_LEFT, CHANGE_COMMITTED]),
-            world("2 servers · terms <= 2 · timeouts <= 1 · heartbeats <= 1 · transfers <= 1 · changes <= 1 · reads <= 1 · lease reads (promise 3, drift 2)",
+            world("2 servers · terms <= 2 · timeouts <= 2 · heartbeats <= 1 · transfers <= 1 · changes <= 1 · reads <= 1 · lease reads (promise 3, drift 2)",
                 &[VOTER_LEFT, READ_WITHOUT_ROUND, LEASE_GIVEN_UP, SECOND_LEADER]),
             live_world("3 servers · terms <= 2 · timeouts <= 2 · changes <= 1",
                 &[REMOVAL_TOLD, VOTER_LEFT, CHANGE_ROLLED_BACK],
@@ -388,6 +398,8 @@ pub const CHECKS: &[Check] = &[
                 &[LEADER_EMERGES, REMOVED_SERVER_FALLS_SILENT]),
         ],
         deep: &[
+            world("3 servers · terms <= 2 · timeouts <= 2 · changes <= 1 · reads <= 1",
+                &[VOTER_LEFT, CHANGE_COMMITTED, READ_AFTER_ROUND, READ_AT_REPLACED_LEADER]),
             world("4 servers · 3 initial voters · terms <= 2 · timeouts <= 2 · changes <= 2",
                 &[LEARNER_PROMOTED, VOTER_LEFT, TWO_CHANGES_COMMITTED, CHANGE_ROLLED_BACK, LEADER_REMOVED_ITSELF,
                   NEW_SERVER_LED]),
@@ -396,6 +408,10 @@ pub const CHECKS: &[Check] = &[
             world("3 servers · 2 initial voters · terms <= 2 · timeouts <= 2 · crashes <= 1 · changes <= 2 · buffered disk",
                 &[VOTER_LEFT, TWO_CHANGES_COMMITTED, CHANGE_ROLLED_BACK, NEW_SERVER_LED, UNSYNCED_WRITES_LOST,
                   COMMIT_SURVIVED_CRASH]),
+            world("3 servers · terms <= 2 · timeouts <= 2 · changes <= 1 · reads <= 1 · clock ticks <= 1 · skew <= 1 · lease reads (promise 3, drift 2)",
+                &[VOTER_LEFT, CHANGE_COMMITTED, READ_WITHOUT_ROUND, SECOND_LEADER]),
+            world("5 servers · 4 initial voters · terms <= 1 · timeouts <= 1 · changes <= 2",
+                &[LEARNER_JOINED, LEARNER_PROMOTED, VOTER_LEFT, TWO_CHANGES_COMMITTED, LEADER_REMOVED_ITSELF]),
         ],
         walked: Some(
             world("5 servers · 3 initial voters · terms <= 3 · timeouts <= 4 · crashes <= 2 · changes <= 8",
@@ -433,8 +449,6 @@ pub const CHECKS: &[Check] = &[
                 &[LOG_COMPACTED, SNAPSHOT_PART_RECEIVED, SNAPSHOT_INSTALLED]),
             world("3 servers · terms <= 2 · timeouts <= 2 · retries <= 1 · compactions <= 2",
                 &[LOG_COMPACTED, SNAPSHOT_PART_RECEIVED, SNAPSHOT_INSTALLED, COMPACTED_SERVER_ELECTED]),
-            world("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 2 · retries <= 1 · compactions <= 1 · window <= 2",
-                &[TWO_CHUNKS_IN_FLIGHT, CHUNK_REFUSED, SNAPSHOT_INSTALLED, PIPELINE_REJECTED]),
             live_world("2 servers · 1 initial voters · terms <= 1 · timeouts <= 1 · proposals <= 1 · retries <= 1 · crashes <= 1 · changes <= 1 · compactions <= 1 · window <= 2",
                 &[TWO_CHUNKS_IN_FLIGHT, CHUNK_REFUSED, SNAPSHOT_INSTALLED],
                 &[LEADER_EMERGES]),
@@ -476,9 +490,8 @@ pub const CHECKS: &[Check] = &[
             world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · reads <= 1",
                 &[READ_AFTER_ROUND, READ_WAITED_FOR_NOOP, READ_AT_REPLACED_LEADER, COMMAND_COMMITTED,
                   SECOND_LEADER, ENTRY_TRUNCATED]),
-            world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · reads <= 2",
-                &[READ_AFTER_ROUND, TWO_READS_AT_ONCE, READ_WAITED_FOR_NOOP, READ_AT_REPLACED_LEADER,
-                  COMMAND_COMMITTED]),
+            world("3 servers · terms <= 2 · timeouts <= 2 · reads <= 2",
+                &[READ_AFTER_ROUND, TWO_READS_AT_ONCE, READ_WAITED_FOR_NOOP, READ_AT_REPLACED_LEADER]),
             world("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 1 · reads <= 1 · buffered disk",
                 &[READ_AFTER_ROUND, READ_WAITED_FOR_NOOP, COMMAND_COMMITTED]),
             world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · reads <= 1 · log reads",
@@ -493,6 +506,8 @@ pub const CHECKS: &[Check] = &[
                 &[LEADER_EMERGES, READS_ANSWERED]),
         ],
         deep: &[
+            world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · reads <= 2",
+                &[READ_AFTER_ROUND, TWO_READS_AT_ONCE, READ_AT_REPLACED_LEADER, COMMAND_COMMITTED]),
             world("3 servers · terms <= 3 · timeouts <= 3 · proposals <= 1 · reads <= 1",
                 &[READ_AFTER_ROUND, READ_WAITED_FOR_NOOP, READ_AT_REPLACED_LEADER, COMMAND_COMMITTED,
                   OLDER_TERM_COMMITTED]),
@@ -509,12 +524,10 @@ pub const CHECKS: &[Check] = &[
         quick: &[
             world("3 servers · terms <= 2 · timeouts <= 2 · reads <= 1 · clock ticks <= 3 · skew <= 1 · lease reads (promise 3, drift 2)",
                 &[READ_WITHOUT_ROUND, LEASE_EXPIRED, READ_AT_REPLACED_LEADER, SECOND_LEADER]),
-            world("3 servers · terms <= 2 · timeouts <= 1 · transfers <= 1 · reads <= 1 · clock ticks <= 1 · skew <= 1 · lease reads (promise 3, drift 2)",
+            world("3 servers · terms <= 2 · timeouts <= 2 · transfers <= 1 · reads <= 1 · clock ticks <= 1 · skew <= 1 · lease reads (promise 3, drift 2)",
                 &[READ_WITHOUT_ROUND, LEASE_EXPIRED, LEASE_GIVEN_UP, SECOND_LEADER]),
             world("3 servers · terms <= 1 · timeouts <= 1 · crashes <= 1 · reads <= 1 · clock ticks <= 3 · skew <= 1 · lease reads (promise 3, drift 2)",
                 &[READ_WITHOUT_ROUND, LEASE_EXPIRED, PROMISE_KEPT_AFTER_RESTART, COMMIT_SURVIVED_CRASH]),
-            world("3 servers · terms <= 2 · timeouts <= 2 · crashes <= 1 · reads <= 1 · clock ticks <= 3 · skew <= 1 · lease reads (promise 3, drift 2) · restarts with index reads",
-                &[READ_WITHOUT_ROUND, LEASE_EXPIRED, LONGER_PROMISE_KEPT, OLD_PROMISE_EXPIRED, SECOND_LEADER]),
             live_world("3 servers · terms <= 1 · timeouts <= 1 · reads <= 1 · lease reads (promise 3, drift 2)",
                 &[READ_WITHOUT_ROUND],
                 &[LEADER_EMERGES, TRANSFER_SUCCEEDS, READS_ANSWERED, LEASE_ANSWERS_READS, DEAF_SERVER_CANNOT_DEPOSE]),
@@ -530,6 +543,8 @@ pub const CHECKS: &[Check] = &[
                 &[READ_WITHOUT_ROUND, LEASE_EXPIRED, READ_AT_REPLACED_LEADER, SECOND_LEADER]),
             world("3 servers · terms <= 2 · timeouts <= 2 · reads <= 1 · clock ticks <= 5 · skew <= 2 · lease reads (promise 5, drift 4)",
                 &[READ_WITHOUT_ROUND, LEASE_EXPIRED, READ_AT_REPLACED_LEADER, SECOND_LEADER]),
+            world("3 servers · terms <= 2 · timeouts <= 2 · crashes <= 1 · reads <= 1 · clock ticks <= 3 · skew <= 1 · lease reads (promise 3, drift 2) · restarts with index reads",
+                &[READ_WITHOUT_ROUND, LEASE_EXPIRED, LONGER_PROMISE_KEPT, OLD_PROMISE_EXPIRED, SECOND_LEADER]),
         ],
         walked: None,
     },
@@ -620,6 +635,21 @@ impl Check {
         }
     }
 
+    /// Returns the world with this number in a tier, counted from 1.
+    ///
+    /// # Errors
+    ///
+    /// Fails with the possible numbers if there is none.
+    pub fn world(&self, tier: Tier, number: usize) -> Result<&'static Scope, Failure> {
+        let (name, scopes) = (self.name, self.scopes(tier));
+        number.checked_sub(1).and_then(|at| scopes.get(at)).ok_or_else(|| {
+            Failure::usage(format!(
+                "--world {number}: `{name}` has only worlds 1 to {} in this tier",
+                scopes.len()
+            ))
+        })
+    }
+
     /// Returns the world for random walks.
     pub fn walked(&self) -> Scope {
         self.walked.unwrap_or(self.deep[self.deep.len() - 1])
@@ -655,24 +685,3 @@ impl Scope {
         }
     }
 }
-
-// Liveness properties.
-const LEADER_EMERGES: &str = "a leader emerges";
-const MAJORITY_SUFFICES: &str = "a majority suffices";
-const MAJORITY_SUFFICES_WITHOUT_N1: &str = "a majority suffices without n1";
-const LEADERSHIP_STABLE: &str = "leadership is stable";
-const REJOIN_DOES_NOT_DISRUPT: &str = "a rejoining server does not disrupt the leader";
-const DEAF_SERVER_CANNOT_DEPOSE: &str = "a server that receives nothing cannot depose the leader";
-const CUT_LINK_CANNOT_DEPOSE: &str = "one cut link cannot depose the leader";
-const STALLED_DISK_REPLACED: &str = "a leader with a stalled disk is replaced";
-const ONE_LINK_LEADER_REPLACED: &str = "a leader with one working link is replaced";
-const LOST_ENTRIES_RESENT: &str = "lost entries are sent again";
-const NO_WINDOW_STAYS_CLOSED: &str = "no window stays closed";
-const FOLLOWERS_LEARN_OF_COMMIT: &str = "followers learn of a commit";
-const SNAPSHOT_ARRIVES_UNDER_LOAD: &str = "a snapshot transfer ends under load";
-const REMOVED_SERVER_FALLS_SILENT: &str = "a removed server falls silent";
-const REMOVED_SERVER_CANNOT_DEPOSE: &str = "a removed server cannot depose the leader";
-const TIMEOUT_NOW_RESENT: &str = "a lost TimeoutNow is sent again";
-const TRANSFER_SUCCEEDS: &str = "a leadership transfer succeeds";
-const READS_ANSWERED: &str = "reads are answered";
-const LEASE_ANSWERS_READS: &str = "a lease answers reads";

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
 
-use raftlab_explorer::{Cluster, Coverage, Limit, Mode, Progress, Report};
+use raftlab_explorer::{Cluster, Coverage, Limit, Mode, Progress, Reductions, Report};
 use raftlab_model::{Action, Kind, NO_GROWTH, Property, RaftModel, Setup};
 use raftlab_units::Failure;
 use raftlab_units::format::grouped;
@@ -43,6 +43,8 @@ pub struct Plan {
     pub threads: usize,
     /// True to search all states that differ only in the names of the servers, and not just one of them.
     pub without_symmetry: bool,
+    /// Reductions that the explorer uses where they are sound. With them, depths are not those of real executions.
+    pub reductions: Reductions,
     /// Method by which the explorer compares states.
     pub mode: Mode,
     /// Maximum number of steps from the initial state. States at this depth are tested but not expanded.

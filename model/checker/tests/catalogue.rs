@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use raftlab_checker::catalogue::{CHECKS, Check, Tier};
-use raftlab_model::{Disk, NetworkKind, WITNESSES};
+use raftlab_checker::catalogue::{CHECKS, Check, Scope, Tier, matrix};
+use raftlab_model::{Disk, NetworkKind, Seen, WITNESSES};
 
 #[test]
 fn bounds_are_valid_and_in_standard_form() {
-    for check in CHECKS {
+    for check in CHECKS.iter() {
         for scope in check.worlds() {
             assert_eq!(scope.bounds().to_string(), scope.bounds, "{}", check.name);
             assert!(scope.bounds().trivial().is_none(), "{}: {}", check.name, scope.bounds);
@@ -33,7 +33,34 @@ fn every_check_has_both_tiers_and_all_kinds_of_worlds_are_covered() {
 #[test]
 fn the_checks_use_exactly_the_listed_witnesses() {
     let used = CHECKS.iter().flat_map(Check::worlds).flat_map(|scope| scope.witnesses);
+    let used = used.filter(|witness| !matches!(witness.seen, Seen::AtOnce(_)));
     let used: BTreeSet<_> = used.map(|witness| witness.name).collect();
     assert_eq!(used, WITNESSES.iter().map(|witness| witness.name).collect());
     assert_eq!(used.len(), WITNESSES.len(), "names are unique");
+}
+
+#[test]
+fn each_cell_of_the_matrix_has_a_world_or_a_reason() {
+    for (feature, cells) in matrix::FEATURES.iter().zip(matrix::cells()) {
+        for cell in cells {
+            assert_eq!(
+                cell.worlds.is_empty(),
+                cell.why_empty.is_some(),
+                "{} with {}",
+                feature.name,
+                cell.with
+            );
+        }
+    }
+}
+
+/// Otherwise the highest term is never reached.
+#[test]
+fn every_world_allows_as_many_timeouts_as_terms() {
+    for bounds in CHECKS.iter().flat_map(Check::worlds).map(Scope::bounds) {
+        assert!(
+            bounds.max_timeouts.is_none_or(|timeouts| u64::from(timeouts) >= bounds.max_term),
+            "{bounds}"
+        );
+    }
 }

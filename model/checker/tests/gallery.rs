@@ -187,9 +187,13 @@ fn every_property_is_violated_by_some_trace() {
         "one change in flight",
         "persistent state is on disk",
         "replies are true",
+        "timers restart for a cause",
+        "terms rise for a cause",
+        "leaders step down for a cause",
         "growth is bounded",
         "lost entries are sent again",
         "leadership is stable",
+        "a server that was cut off catches up",
         "the latest configuration is in use",
     ];
     for property in Property::all() {

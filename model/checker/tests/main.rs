@@ -5,6 +5,7 @@ mod engines;
 mod fuzz;
 mod gallery;
 mod reads;
+mod reductions;
 mod render;
 #[path = "../../raft/tests/share.rs"]
 mod share;

@@ -274,7 +274,6 @@ impl Bounds {
             }
             Bounds { initial_voters: Some(0), .. } => Some("0 initial voters: no server can vote"),
             Bounds { servers: 0, .. } => Some("0 servers: there is nothing to explore"),
-            Bounds { servers: 1, .. } => Some("1 server: there is no other server to disagree with"),
             Bounds { max_term: 0, .. } => {
                 Some("0 terms: no election can start, and nothing else happens without a leader")
             }

@@ -1,7 +1,7 @@
-//! Connection to `raftlab-explorer`: tells it what each property reads, and about budgets, dead messages and symmetry.
+//! Connection to `raftlab-explorer`: tells it what each property reads, and about budgets, dead messages, terms and symmetry.
 
 use raftlab_core::Message;
-use raftlab_explorer::{Action, PROPERTIES_MAX, Permutation, Property as Explored, Reads, System};
+use raftlab_explorer::{Action, PROPERTIES_MAX, Permutation, Property as Explored, Reads, System, Terms};
 use stateright::Expectation;
 use stateright::actor::{ActorModel, Id};
 
@@ -84,6 +84,10 @@ impl System for RaftModel {
         self.setup.remove_dead
     }
 
+    fn terms(&self) -> Option<&dyn Terms<ServerActor>> {
+        self.has_term_order.then_some(self)
+    }
+
     fn symmetries(&self) -> Vec<Permutation> {
         let servers = self.inner.actors.len();
         let initial_voters = self.setup.bounds.initial_voters.unwrap_or(servers);
@@ -162,6 +166,9 @@ fn witnessed(witness: &'static Witness) -> Explored<RaftModel> {
         Seen::One(seen) => Reads::One(Box::new(move |_, server: &Server| seen(server))),
         Seen::Step(seen) => Reads::Step(Box::new(move |_, was: &Server, is: &Server| seen(was, is))),
         Seen::All(seen) => Reads::All(Box::new(move |servers: &[&Server]| seen(servers))),
+        Seen::AtOnce(all) => Reads::All(Box::new(move |servers: &[&Server]| {
+            all.iter().all(|seen| servers.iter().any(|server| seen(server)))
+        })),
     };
     Explored { expectation: Expectation::Sometimes, name: witness.name, reads }
 }

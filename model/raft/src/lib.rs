@@ -32,7 +32,7 @@
 //! | `property/` | the functions that check them, one file per group |
 //! | `witness.rs` | situations that a search must reach, or its result means nothing |
 //! | `weakening.rs`, `host_bug.rs` | ways to break Raft on purpose, which show that the properties can fail |
-//! | `dead.rs`, `symmetry.rs` | two reductions of the state space |
+//! | `dead.rs`, `symmetry.rs`, `term_order.rs` | three reductions of the state space |
 //! | `explorer.rs`, `meters.rs` | the connection to `raftlab-explorer`; counters of a search |
 //!
 //! # Ghost variables
@@ -65,6 +65,7 @@ mod snapshot;
 mod state;
 mod state_machine;
 mod symmetry;
+mod term_order;
 mod weakening;
 pub mod witness;
 

@@ -116,7 +116,8 @@ impl Kind {
     /// weaker than the bounds suggest.
     pub fn is_allowed_by(self, bounds: &Bounds) -> bool {
         match self {
-            Kind::Deliver | Kind::Timeout => true,
+            Kind::Deliver => bounds.servers > 1,
+            Kind::Timeout => true,
             Kind::Lose => bounds.network == NetworkKind::Ordered,
             Kind::Heartbeat => bounds.max_heartbeats > 0,
             Kind::Retry => bounds.max_retries > 0,

@@ -2,6 +2,7 @@
 //!
 //! Each property is written once. All search engines check it, and so does the replay of journals from real processes.
 
+mod causes;
 mod compaction;
 mod flow;
 mod interface;
@@ -208,6 +209,24 @@ pub const PROPERTIES: &[Property] = &[
         section: "D 5.1",
         statement: "a leader keeps entries behind its snapshot, within the limit, so that a follower that lags a little needs no snapshot",
         check: Check::Core(flow::needed_entries_are_kept),
+    },
+    Property {
+        name: "timers restart for a cause",
+        section: "§5.2, D 9.6",
+        statement: "only the leader's message, a granted vote or an election restarts an election timer, and nothing delays a leader's timers",
+        check: Check::Core(causes::timers_restart_for_a_cause),
+    },
+    Property {
+        name: "terms rise for a cause",
+        section: "§5.1, D 3.10, 9.6",
+        statement: "a term rises only to that of a message, or by one after a timeout, a won pre-vote or a TimeoutNow",
+        check: Check::Core(causes::terms_rise_for_a_cause),
+    },
+    Property {
+        name: "leaders step down for a cause",
+        section: "§5.1, D 4.2.2, 6.2",
+        statement: "a leader steps down only for a later term or its committed removal, and exactly when it fails check-quorum",
+        check: Check::Core(causes::leaders_step_down_for_a_cause),
     },
     Property {
         name: NO_GROWTH,

@@ -3,6 +3,9 @@
 //! The encoded state is the list of all applied entries, each in the same number of bytes. A snapshot is therefore
 //! correct if and only if it contains exactly the entries of the log that it replaces, and properties can still read
 //! a log below its base. The bytes are their own [reference](Snapshot::reference).
+//!
+//! In a real system, two snapshots have unrelated bytes, so chunks of both make up neither. Here an older snapshot would
+//! be a prefix of a newer one. So each entry carries a mark of its snapshot, and decodes as garbage in another one.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -15,9 +18,12 @@ use raftlab_core::{
 use crate::state_machine::renamed_value;
 
 /// Size of an applied entry in a Raft snapshot: one byte each for the term and the kind of payload, four for the payload.
-/// The index follows from the position. The rest is padding, so that a window holds as many chunks as entries.
+/// The index follows from the position. Then comes the mark of the snapshot. The rest is padding, so that a window holds as many chunks as entries.
 #[expect(clippy::cast_possible_truncation, reason = "the constant is small")]
 pub const ENTRY_BYTES: usize = Entry::OVERHEAD_BYTES as usize;
+
+/// Position of the mark among the bytes of an entry.
+const MARK_AT: usize = 6;
 
 const NOOP: u8 = 0;
 const COMMAND: u8 = 1;
@@ -94,24 +100,44 @@ pub(crate) fn read(chunk: &ChunkToSend) -> (NodeId, Message) {
 
 /// Encodes the state of a state machine that applied `entries`, starting at index 1.
 pub fn encode(entries: &[Entry]) -> Vec<u8> {
-    let encoded = |entry: &Entry| {
-        let (kind, carried) = match &entry.payload {
-            Payload::Noop => (NOOP, [0; 4]),
-            Payload::Command(command) => (COMMAND, pad(&command.0)),
-            Payload::Membership(members) => {
-                let [a, b] = bits(members.voters().iter()).to_be_bytes();
-                let [c, d] = bits(members.learners()).to_be_bytes();
-                (MEMBERSHIP, [a, b, c, d])
-            }
-        };
-        let term = u8::try_from(entry.id.term.0).unwrap_or(u8::MAX);
-        [&[term, kind][..], &carried, &[0; ENTRY_BYTES - 6]].concat()
+    entries.iter().flat_map(|entry| encoded(entry, mark_of(entries.len()))).collect()
+}
+
+/// Returns the mark of a snapshot with this many entries. It is never 0, which fits every snapshot.
+fn mark_of(entries: usize) -> u8 {
+    u8::try_from(entries % 255 + 1).unwrap_or_default()
+}
+
+fn encoded(entry: &Entry, mark: u8) -> Vec<u8> {
+    let (kind, carried) = match &entry.payload {
+        Payload::Noop => (NOOP, [0; 4]),
+        Payload::Command(command) => (COMMAND, pad(&command.0)),
+        Payload::Membership(members) => {
+            let [a, b] = bits(members.voters().iter()).to_be_bytes();
+            let [c, d] = bits(members.learners()).to_be_bytes();
+            (MEMBERSHIP, [a, b, c, d])
+        }
     };
-    entries.iter().flat_map(encoded).collect()
+    let term = u8::try_from(entry.id.term.0).unwrap_or(u8::MAX);
+    [&[term, kind][..], &carried, &[mark], &[0; ENTRY_BYTES - MARK_AT - 1]].concat()
 }
 
 /// Returns the entries that led to an encoded state.
 pub fn decode(state: &[u8]) -> Vec<Entry> {
+    let mut entries = decode_any(state);
+    let own = mark_of(entries.len());
+    for (entry, _) in entries.iter_mut().zip(marks(state)).filter(|(_, mark)| ![0, own].contains(mark)) {
+        entry.payload = Payload::Command(Command::new(b"?"));
+    }
+    entries
+}
+
+fn marks(state: &[u8]) -> impl Iterator<Item = u8> {
+    state.chunks(ENTRY_BYTES).map(|bytes| bytes.get(MARK_AT).copied().unwrap_or_default())
+}
+
+/// Returns the entries in some bytes, whichever snapshots they are from.
+fn decode_any(state: &[u8]) -> Vec<Entry> {
     let decoded = |(at, bytes): (usize, &[u8])| {
         let &[term, kind, a, b, c, d, ..] = bytes else { return None };
         let payload = match kind {
@@ -139,7 +165,7 @@ pub fn memberships(state: &[u8]) -> Vec<Arc<Membership>> {
 
 /// Returns an encoded state, or a chunk of one, with its servers renamed. A chunk must contain whole entries.
 pub(crate) fn renamed(state: &[u8], node: impl Fn(NodeId) -> NodeId) -> Vec<u8> {
-    let mut entries = decode(state);
+    let mut entries = decode_any(state);
     for entry in &mut entries {
         entry.payload = match &entry.payload {
             Payload::Noop => Payload::Noop,
@@ -152,7 +178,7 @@ pub(crate) fn renamed(state: &[u8], node: impl Fn(NodeId) -> NodeId) -> Vec<u8> 
             }
         };
     }
-    encode(&entries)
+    entries.iter().zip(marks(state)).flat_map(|(entry, mark)| encoded(entry, mark)).collect()
 }
 
 /// Decodes a command, which is a letter followed by a number.

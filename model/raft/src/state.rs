@@ -65,6 +65,8 @@ pub struct RaftModel {
     pub(crate) setup: Arc<Setup>,
     /// Maximum of each counter in `State::spent`, such as the number of crashes.
     pub(crate) limits: Arc<[u32]>,
+    /// True if the world can be searched in term order.
+    pub(crate) has_term_order: bool,
     counters: Arc<Counters>,
 }
 
@@ -145,7 +147,9 @@ impl RaftModel {
         });
         let inner = ActorModel::new((), ()).actors(actors).init_network(network).lossy_network(lossy);
         let counters = Arc::new(Counters::new(setup.witnesses.len()));
-        RaftModel { inner, limits: budgets::limits(&setup.bounds).into(), setup: setup.into(), counters }
+        let (limits, has_term_order) =
+            (budgets::limits(&setup.bounds).into(), setup.why_not_in_term_order().is_none());
+        RaftModel { inner, limits, has_term_order, setup: setup.into(), counters }
     }
 
     /// Returns the setup of this model.

@@ -9,7 +9,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use raftlab_core::{
-    Body, Entry, Flow, Index, LeaseState, Membership, NodeId, Payload, Progress, Role, Span, Standing, Term,
+    Body, Entry, Flow, Index, LeaseState, Membership, NodeId, Payload, Progress, Raft, Role, Span, Standing,
+    Term,
 };
 
 use crate::property::unanswered;
@@ -34,13 +35,18 @@ pub enum Seen {
     Step(fn(&Server, &Server) -> bool),
     /// Reads all servers after the step.
     All(fn(&[&Server]) -> bool),
+    /// Each of the conditions holds for some server after the step.
+    AtOnce(&'static [fn(&Server) -> bool]),
 }
 
 // Elections, replication and crashes.
 pub const LEADER_ELECTED: &Witness = &one("a leader was elected", |server| server.raft().is_leader());
 pub const RIVAL_CANDIDATES: &Witness = &all("two servers campaigned in the same term", split);
-pub const SECOND_LEADER: &Witness = &all("two servers led, in different terms", |servers| {
-    servers.iter().filter(|server| !server.ghosts.led_terms.is_empty()).count() > 1
+// Each leader appends an entry, so the logs show an earlier one even if term order has forgotten who it was.
+pub const SECOND_LEADER: &Witness = &all("a leader was elected after an earlier one", |servers| {
+    let first_terms = servers.iter().filter_map(|server| Some(server.observed().entries().first()?.id.term));
+    let leaders = servers.iter().map(|server| server.raft()).filter(|raft| raft.is_leader());
+    first_terms.min().is_some_and(|first| leaders.map(Raft::term).max() > Some(first))
 });
 pub const TWO_LEADERS_AT_ONCE: &Witness = &all("two leaders at once, of different terms", |servers| {
     servers.iter().filter(|server| server.raft().is_leader()).count() > 1
@@ -93,10 +99,9 @@ pub const WINDOW_HALVED: &Witness = &step("a window was halved", |was, is| {
 });
 pub const LAST_COMMIT_LEARNED: &Witness = &one("a follower committed the last entry of its log", |server| {
     let raft = server.raft();
-    !raft.is_leader()
-        && raft.commit() > Index(0)
+    raft.leader().is_some_and(|leader| leader != raft.id())
+        && raft.log().last().term == raft.term()
         && raft.commit() == raft.log().last().index
-        && server.ghosts.led_terms.is_empty()
 });
 pub const MESSAGES_JOINED: &Witness = &step("two AppendEntries left as one", joined);
 pub const REPLY_SUPERSEDED: &Witness = &step("one reply acknowledged two AppendEntries", |was, is| {
@@ -343,6 +348,7 @@ impl Witness {
                 before.iter().zip(after).any(|(was, is)| !Arc::ptr_eq(was, is) && seen(was, is))
             }
             Seen::All(seen) => seen(&after.iter().map(|server| &**server).collect::<Vec<_>>()),
+            Seen::AtOnce(all) => all.iter().all(|seen| after.iter().any(|server| seen(server))),
         }
     }
 }

@@ -144,7 +144,6 @@ fn trivial_bounds_are_detected() {
     assert_eq!(real.trivial(), None);
     for empty in [
         Bounds { servers: 0, ..real.clone() },
-        Bounds { servers: 1, ..real.clone() },
         Bounds { max_term: 0, ..real.clone() },
         Bounds { max_timeouts: Some(0), ..real.clone() },
         Bounds { max_entries: 0, ..real.clone() },

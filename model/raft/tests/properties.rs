@@ -93,6 +93,13 @@ const NEGATIVE_CONTROLS: &[(&str, Weakening, &str)] = &[
         Weakening::Rule(Rule::NeededEntriesKept),
         "timeouts <= 1 · compactions <= 1 · kept entries <= 1",
     ),
+    ("timers restart for a cause", Weakening::Rule(Rule::RefusalKeepsTimer), ""),
+    ("terms rise for a cause", Weakening::Rule(Rule::PreVoteFirst), "pre-vote"),
+    (
+        "leaders step down for a cause",
+        Weakening::Rule(Rule::LeaderHearsMajority),
+        "timeouts <= 1 · check-quorum",
+    ),
     ("electing quorums overlap", Weakening::Rule(Rule::OneServerAtATime), "timeouts <= 1 · changes <= 1"),
     ("configurations overlap", Weakening::Rule(Rule::OneServerAtATime), "timeouts <= 1 · changes <= 1"),
     ("leaders are voters", Weakening::Rule(Rule::RemovedLeaderStepsDown), "timeouts <= 1 · changes <= 1"),
@@ -142,6 +149,23 @@ fn a_removed_server_that_is_not_told_makes_leadership_unstable() {
     let setup = Setup::new(bounds("timeouts <= 1 · changes <= 1"));
     let weakening = Weakening::Rule(Rule::RemovedServerIsTold);
     assert!(violation(setup.weakened(weakening, property("leadership is stable"))).is_some());
+}
+
+/// A thread remembers how schedules end, across searches.
+#[test]
+fn a_correct_core_does_not_vouch_for_a_weakened_one() {
+    let (world, hasty) =
+        (bounds("timeouts <= 1 · crashes <= 1"), property("a hasty server does not block elections"));
+    assert_eq!(violation(Setup { focus: Some(hasty), ..Setup::new(world.clone()) }), None);
+    assert!(violation(Setup::new(world).weakened(Weakening::Rule(Rule::RefusalKeepsTimer), hasty)).is_some());
+}
+
+/// No trace of the gallery violates this one either.
+#[test]
+fn a_server_that_does_not_answer_an_old_leader_never_catches_up() {
+    let setup = Setup::new(bounds("timeouts <= 1 · disregard-votes"));
+    let weakening = Weakening::Rule(Rule::StaleRequestAnswered);
+    assert!(violation(setup.weakened(weakening, property("a server that was cut off catches up"))).is_some());
 }
 
 fn every_property_holds_without_the_weakening(share: Share) {

@@ -196,7 +196,7 @@ fn seen_in(before: &Server, after: &Server) -> Vec<bool> {
     let seen = |witness: &Witness| match witness.seen {
         Seen::One(seen) => seen(after),
         Seen::Step(seen) => seen(before, after),
-        Seen::All(_) => false,
+        Seen::All(_) | Seen::AtOnce(_) => false,
     };
     WITNESSES.iter().copied().map(seen).collect()
 }
@@ -214,7 +214,7 @@ fn same_verdicts(
     // of names (see `older_term_waits`).
     let differs = WITNESSES.iter().filter(|_| weakening.is_none()).find(|witness| match witness.seen {
         Seen::All(seen) => seen(servers) != seen(renamed),
-        Seen::One(_) | Seen::Step(_) => false,
+        Seen::One(_) | Seen::Step(_) | Seen::AtOnce(_) => false,
     });
     differs.map_or(Ok(()), |witness| Err(format!("{} in one of {servers:?} and {renamed:?}", witness.name)))
 }

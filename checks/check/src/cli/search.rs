@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::Args;
 use raftlab_checker::memory;
 use raftlab_checker::search::{Engine, Plan};
-use raftlab_explorer::{Cluster, Mode};
+use raftlab_explorer::{Cluster, Mode, Reductions};
 use raftlab_units::Failure;
 
 use super::{Choices, SWITCH, one_of};
@@ -23,6 +23,16 @@ const ENGINES: Choices<Engine> = &[
     ("stateright-simulation", Engine::StaterightSimulation, "Random walks; prefer `check random`"),
 ];
 
+const REDUCTIONS: Choices<Reductions> = &[
+    ("all", Reductions::ALL, "Also search one term after another, in worlds where that is sound"),
+    (
+        "replies",
+        Reductions { replies_at_once: true, term_order: false },
+        "Send at once the replies that change no server",
+    ),
+    ("none", Reductions { replies_at_once: false, term_order: false }, "Visit the same states as stateright"),
+];
+
 /// Options of a search.
 #[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Search")]
@@ -34,6 +44,9 @@ pub struct SearchArgs {
     /// with more]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024))]
     pub threads: Option<u16>,
+    /// Reductions that visit fewer states [default: all; none with --max-depth]
+    #[arg(long, value_parser = one_of(REDUCTIONS), value_name = "WHICH")]
+    pub reduce: Option<Reductions>,
     /// Stop at this many steps from the initial state
     #[arg(long, value_name = "N")]
     pub max_depth: Option<u32>,
@@ -113,6 +126,11 @@ impl SearchArgs {
         Ok(Plan {
             engine: self.engine,
             threads: self.threads.map_or(cores.map_or(1, usize::from), usize::from),
+            // A step of a reduced search stands for several real ones.
+            reductions: self
+                .reduce
+                .or(self.max_depth.map(|_| Reductions::default()))
+                .unwrap_or(Reductions::ALL),
             max_depth: self.max_depth,
             max_states: self.max_states,
             checkpoint: self.checkpoint.clone(),
@@ -137,6 +155,7 @@ impl SearchArgs {
         ]);
         let of_explorer = first(&[
             ("--symmetry", self.common.symmetry.is_some()),
+            ("--reduce", self.reduce.is_some()),
             ("--exact", self.common.exact),
             ("--fingerprints", self.common.fingerprints),
             ("--max-depth", self.max_depth.is_some()),

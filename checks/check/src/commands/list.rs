@@ -1,6 +1,10 @@
-//! `check list`: lists the checks, rules, properties and witnesses.
+//! `check list`: lists the checks, rules, properties and witnesses, and where features meet.
+
+use std::cmp::Ordering;
+use std::fmt::Write;
 
 use comfy_table::{ColumnConstraint, Table, Width, presets};
+use raftlab_checker::catalogue::matrix::{self, Cell, FEATURES, SIZES};
 use raftlab_checker::catalogue::{CHECKS, Check, Scope};
 use raftlab_checker::gallery::{self, Counterexample};
 use raftlab_cli::WriteOut;
@@ -25,14 +29,16 @@ pub(super) fn list(what: Listed, Context { common, console, .. }: &Context) {
         }
         WriteOut::Simple => console.print(&rows.iter().map(|row| row.join("\t") + "\n").collect::<String>()),
         WriteOut::Table => {
-            console.print(&format!("{}\n", table(columns, rows)));
+            let is_grid = what == Listed::Matrix && common.verbose == 0;
+            console.print(&if is_grid { grid() } else { format!("{}\n", table(columns, rows)) });
             console.note(match what {
                 Listed::Checks => {
-                    "`check run NAME` runs one of them. See also: check list rules, properties, witnesses"
+                    "`check run NAME` runs one of them. See also: check list rules, properties, witnesses, matrix"
                 }
                 Listed::Rules => "`check weaken NAME` disables one of them and shows what breaks",
                 Listed::Properties => "every check tests these properties in every state",
                 Listed::Witnesses => "if a check misses one of its witnesses, its verdict is VACUOUS",
+                Listed::Matrix => "`check run features --world N` explores the world with this number",
             });
         }
     }
@@ -63,11 +69,16 @@ fn rows(what: Listed, is_short: bool) -> (&'static [&'static str], Vec<Vec<Strin
         }
         Listed::Checks => {
             let worlds = CHECKS.iter().flat_map(|check| {
-                let row = |tier| move |scope: &Scope| row(&[check.name, tier, scope.bounds, check.explores]);
-                let explored = check.quick.iter().map(row("quick")).chain(check.deep.iter().map(row("deep")));
-                explored.chain(check.walked.iter().map(row("walked")))
+                let row = |tier| {
+                    move |(number, scope): (usize, &Scope)| {
+                        row(&[check.name, tier, &number.to_string(), scope.bounds, check.explores])
+                    }
+                };
+                let (quick, deep) = ((1..).zip(check.quick), (1..).zip(check.deep));
+                let explored = quick.map(row("quick")).chain(deep.map(row("deep")));
+                explored.chain((1..).zip(&check.walked).map(row("walked")))
             });
-            (&["check", "tier", "bounds", "about"], worlds.collect())
+            (&["check", "tier", "world", "bounds", "about"], worlds.collect())
         }
         Listed::Rules => {
             let count = if is_short { 3 } else { 6 };
@@ -93,5 +104,42 @@ fn rows(what: Listed, is_short: bool) -> (&'static [&'static str], Vec<Vec<Strin
             });
             (&["witness", "checks"], rows.collect())
         }
+        Listed::Matrix => {
+            let cells = FEATURES.iter().zip(matrix::cells()).flat_map(|(feature, cells)| {
+                cells.into_iter().map(|Cell { with, worlds, why_empty }| {
+                    let worlds: Vec<_> = worlds.iter().map(ToString::to_string).collect();
+                    row(&[feature.name, &with, why_empty.unwrap_or(&worlds.join(", "))])
+                })
+            });
+            (&["feature", "with", "worlds"], cells.collect())
+        }
     }
+}
+
+/// Returns the matrix as a grid with the first world of each cell, and below it why the others are empty.
+fn grid() -> String {
+    let letter = |at: usize| char::from(b'a' + u8::try_from(at).unwrap_or_default());
+    let sizes = SIZES.iter().map(|size| format!("{size:>4}"));
+    let letters = (0..FEATURES.len() - 1).map(|at| format!("{:>3}", letter(at)));
+    let head: String = sizes.chain(["  ".to_string()]).chain(letters).collect();
+    let mut lines = vec![format!("{:18}{:17}with feature", "", "servers"), format!("{:15}{head}", "")];
+    let mut reasons = Vec::new();
+    for (at, (feature, cells)) in FEATURES.iter().zip(matrix::cells()).enumerate() {
+        let mut line = format!("{} {:13}", letter(at), feature.name);
+        for (column, Cell { worlds, why_empty, .. }) in cells.into_iter().enumerate() {
+            reasons.extend(why_empty.filter(|why| !reasons.contains(why)));
+            let mark = reasons.iter().position(|why| Some(*why) == why_empty).map(|at| "*".repeat(at + 1));
+            let text = mark.or(worlds.first().map(ToString::to_string)).unwrap_or_default();
+            let width = match column.cmp(&SIZES.len()) {
+                Ordering::Less => 4,
+                Ordering::Equal => 5,
+                Ordering::Greater => 3,
+            };
+            let _ = write!(line, "{text:>width$}");
+        }
+        lines.push(line);
+    }
+    lines.push(String::new());
+    lines.extend(reasons.iter().enumerate().map(|(at, why)| format!("{:3}{why}", "*".repeat(at + 1))));
+    lines.join("\n") + "\n"
 }

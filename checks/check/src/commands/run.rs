@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
-use raftlab_checker::catalogue::{self, CHECKS, Check};
+use raftlab_checker::catalogue::{self, CHECKS, Check, Tier};
 use raftlab_checker::search::{Engine, INTERRUPTED, Plan, search};
 use raftlab_checker::trace::{NO_RULE, Trace};
 use raftlab_cli::WriteOut;
@@ -16,8 +16,11 @@ use raftlab_viewer::{BYTES_MAX, Verdict, page_within};
 use rayon::prelude::*;
 
 use super::Context;
-use crate::cli::RunArgs;
+use crate::cli::{BoundsArgs, RunArgs};
 use crate::report::{Suite, WorldReport, describe, mark};
+
+/// Maximum number of worlds that are searched before their results are printed.
+const OVERLAP_MAX: usize = 20;
 
 /// One world to explore.
 struct Task {
@@ -34,6 +37,8 @@ struct Run<'a> {
     dir: RunDir,
     /// True to print one line per check, and details only for problems.
     is_brief: bool,
+    /// True to search several worlds at once. A small one keeps only one thread busy.
+    overlaps: bool,
 }
 
 /// Runs all checks in their quick worlds.
@@ -42,7 +47,7 @@ pub(super) fn suite(context: &Context) -> Result<u8, Failure> {
     let welcome = format!(
         "Exploring every state that small Raft clusters can reach: {checks} checks, {worlds} worlds.\n\
          A world is a cluster with limits, such as 3 servers, 2 terms and 1 crash.\n\
-         This takes about three minutes. Ctrl-C stops and shows the results so far.\n\n"
+         This takes about two minutes. Ctrl-C stops and shows the results so far.\n\n"
     );
     context.print(WriteOut::Table, &welcome);
     let exit = run(&RunArgs { check: "all".into(), ..RunArgs::default() }, context)?;
@@ -59,12 +64,18 @@ pub(super) fn run(args: &RunArgs, context: &Context) -> Result<u8, Failure> {
     let plan = args.search.plan(context.seed, tasks.len())?;
     // stateright's engines search several worlds at once, which would mix up the lines of a brief output.
     let is_brief = tasks.len() > 1 && common.verbose == 0 && plan.engine == Engine::Explorer;
-    let run = Run { context, plan, dir: RunDir::create(common.out.as_deref(), "run")?, is_brief };
+    // Each search may use all memory, so only those overlap that are known to be small.
+    let is_known = args.tier == Tier::Quick && args.bounds == BoundsArgs::default();
+    let overlaps =
+        is_brief && is_known && args.search.threads.is_none() && args.search.common.max_memory.is_none();
+    let run = Run { context, plan, dir: RunDir::create(common.out.as_deref(), "run")?, is_brief, overlaps };
     let start = Instant::now();
-    // The explorer uses all cores for one world after another. stateright's engines gain little from a second thread.
-    let worlds = match run.plan.engine {
-        Engine::Explorer => run.explore_in_order(&tasks)?,
-        _ => tasks.par_iter().map(|task| run.explore(task, task.check.name)).collect::<Result<_, _>>()?,
+    // The explorer uses all cores for each world. stateright's engines gain little from a second thread.
+    let worlds = if run.plan.engine == Engine::Explorer {
+        run.explore_in_order(&tasks)?
+    } else {
+        let explore = |task: &Task| run.explore(task, task.check.name).inspect(|report| run.print(report));
+        tasks.par_iter().map(explore).collect::<Result<_, _>>()?
     };
     let suite = Suite { worlds, seconds: start.elapsed().as_secs_f64() };
     let page = run.dir.write("index.html", &suite.page())?;
@@ -84,16 +95,11 @@ pub(super) fn run(args: &RunArgs, context: &Context) -> Result<u8, Failure> {
 /// Returns the worlds to explore, with the given bounds applied. Worlds that become equal are explored only once.
 fn tasks(args: &RunArgs) -> Result<Vec<Task>, Failure> {
     let checks =
-        if args.check == "all" { CHECKS } else { std::slice::from_ref(catalogue::named(&args.check)?) };
+        if args.check == "all" { &CHECKS[..] } else { std::slice::from_ref(catalogue::named(&args.check)?) };
     let mut tasks = Vec::new();
     for check in checks {
         let (scopes, mut known) = (check.scopes(args.tier), Vec::new());
-        if let Some(world) = args.world.filter(|world| !(1..=scopes.len()).contains(world)) {
-            let (name, count) = (check.name, scopes.len());
-            return Err(Failure::usage(format!(
-                "--world {world}: `{name}` has only worlds 1 to {count} in this tier"
-            )));
-        }
+        args.world.map(|world| check.world(args.tier, world)).transpose()?;
         for (world, scope) in
             (1..).zip(scopes).filter(|(world, _)| args.world.is_none_or(|wanted| wanted == *world))
         {
@@ -108,17 +114,22 @@ fn tasks(args: &RunArgs) -> Result<Vec<Task>, Failure> {
 }
 
 impl Run<'_> {
-    /// Explores one world after another.
+    /// Explores one check after another, and prints the results in order.
     fn explore_in_order(&self, tasks: &[Task]) -> Result<Vec<WorldReport>, Failure> {
         let (start, mut reports) = (Instant::now(), Vec::new());
         for worlds in tasks.chunk_by(|one, next| one.check.name == next.check.name) {
             let Check { name, explores, .. } = worlds[0].check;
-            for task in worlds {
+            for part in worlds.chunks(if self.overlaps { OVERLAP_MAX } else { 1 }) {
                 let (done, all) = (reports.len() as u64, tasks.len() as u64);
                 // An estimate from the time that the other worlds took.
                 let left = start.elapsed().as_secs_f64() / float(done) * float(all - done);
                 let left = if done < 5 { String::new() } else { format!(" · about {left:.0} s left") };
-                reports.push(self.explore(task, &format!("{} of {all} · {name}{left} ·", done + 1))?);
+                let label = format!("{} of {all} · {name}{left} ·", done + 1);
+                let explored = part.par_iter().with_max_len(1).map(|task| self.explore(task, &label));
+                for report in explored.collect::<Result<Vec<_>, _>>()? {
+                    self.print(&report);
+                    reports.push(report);
+                }
             }
             if self.is_brief {
                 let mark =
@@ -129,9 +140,9 @@ impl Run<'_> {
         Ok(reports)
     }
 
-    /// Explores one world and prints the result. `label` starts its progress line.
+    /// Explores one world. `label` starts its progress line.
     fn explore(&self, Task { check, world, setup }: &Task, label: &str) -> Result<WorldReport, Failure> {
-        let Context { common, console, flags, .. } = self.context;
+        let Context { console, flags, .. } = self.context;
         let result = search(check.name, setup.clone(), &self.plan, &|progress| {
             let states = || format!("{} states", grouped(progress.states));
             console.progress(|| {
@@ -152,6 +163,11 @@ impl Run<'_> {
             )?;
             report.trace = Some(self.dir.write(&format!("{name}-{world}.trace"), &trace.to_string())?);
         }
+        Ok(report)
+    }
+
+    fn print(&self, report: &WorldReport) {
+        let Context { common, console, .. } = self.context;
         // After Ctrl-C, the remaining worlds end at once. They count as incomplete, but need no output.
         let is_problem = !matches!(report.verdict(), Verdict::Verified | Verdict::Incomplete);
         if !self.is_brief || (is_problem && !INTERRUPTED.load(Ordering::Relaxed)) {
@@ -160,6 +176,5 @@ impl Run<'_> {
                 .print(WriteOut::Table, &(report.text(&self.plan, self.is_brief, console) + &tables + "\n"));
         }
         self.context.print(WriteOut::Simple, &report.line());
-        Ok(report)
     }
 }

@@ -4,7 +4,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::time::Duration;
 
-use raftlab_explorer::{Discovery, Error, Explorer, PANIC, Permutation, Spill, System, explore};
+use raftlab_explorer::{Discovery, Error, Explorer, PANIC, Permutation, Reductions, Spill, System, explore};
 use raftlab_model::{Action, Property, RaftModel, Setup, label, panic_message};
 use raftlab_units::Failure;
 use stateright::actor::Envelope;
@@ -20,6 +20,9 @@ const CHECKPOINT_EVERY: Duration = Duration::from_secs(5 * 60);
 /// step. With seven servers, the reduction costs more than it gains.
 const SYMMETRIC_SERVERS_MAX: usize = 6;
 
+/// Maximum number of states that are visited to find the shortest counterexample, after a reduced search has found one.
+const SHORTENING_STATES_MAX: u64 = 5_000_000;
+
 /// Searches the world of `setup`.
 pub(super) fn search(setup: Setup, plan: &Plan, watch: Watch) -> Result<SearchResult, Failure> {
     let model = RaftModel::new(setup.clone());
@@ -30,6 +33,14 @@ pub(super) fn search(setup: Setup, plan: &Plan, watch: Watch) -> Result<SearchRe
     if let (Err(Error::NotSymmetric(why)), false) = (&result, plan.without_symmetry) {
         warn!(why, "the servers are not interchangeable: searching again without symmetry reduction");
         return search(setup, &Plan { without_symmetry: true, ..plan.clone() }, watch);
+    }
+    // It can also break a premise of term order. And term order adds executions, so a violation may not be real.
+    if let (Err(why @ (Error::NotOrdered(_) | Error::Unconfirmed(_))), true) =
+        (&result, plan.reductions.term_order)
+    {
+        warn!(%why, "searching again without term order");
+        let reductions = Reductions { term_order: false, ..plan.reductions };
+        return search(setup, &Plan { reductions, resume: None, ..plan.clone() }, watch);
     }
     let report = result.map_err(|error| failure(&error, plan))?;
     // If several violations are equally short, the order of the properties decides.
@@ -43,11 +54,35 @@ pub(super) fn search(setup: Setup, plan: &Plan, watch: Watch) -> Result<SearchRe
     if first.is_none() && report.violations().next().is_some() {
         return Err(failed("a replay does not confirm the violation"));
     }
+    let is_shortest = !report.reductions.any();
+    if let Some((path, _)) = first.filter(|_| !is_shortest) {
+        let full = search(setup.clone(), &shortening(plan, path.len()), watch)?;
+        if full.violation.is_some() {
+            return Ok(full);
+        }
+    }
     let violation =
-        first.map(|(path, property)| Violation::confirm(&model, property, named(&model, path), true));
+        first.map(|(path, property)| Violation::confirm(&model, property, named(&model, path), is_shortest));
     let depth = |name| report.discovery(name).map(|found| found.path.len());
     let witnesses = setup.witnesses.iter().map(|witness| (witness.name, depth(witness.name))).collect();
     Ok(SearchResult { setup, violation: violation.transpose()?, witnesses, report })
+}
+
+/// Returns the plan of a short search without reductions, for a violation that takes at most `steps`.
+fn shortening(plan: &Plan, steps: usize) -> Plan {
+    let Plan { threads, without_symmetry, mode, timeout, max_memory, interrupt, .. } = plan.clone();
+    let (max_depth, max_states) = (steps.try_into().ok(), Some(SHORTENING_STATES_MAX));
+    Plan {
+        threads,
+        without_symmetry,
+        mode,
+        max_depth,
+        max_states,
+        timeout,
+        max_memory,
+        interrupt,
+        ..Plan::default()
+    }
 }
 
 /// Returns the property that a discovery violates, or `None` for a panic. The model may have merged several into one.
@@ -74,7 +109,8 @@ fn failure(error: &Error, plan: &Plan) -> Failure {
 
 fn planned<'a>(model: &'a RaftModel, plan: &'a Plan) -> Explorer<'a, RaftModel> {
     let symmetry = !plan.without_symmetry && is_symmetric(model);
-    let asked = explore(model).threads(plan.threads.max(1)).mode(plan.mode);
+    let reductions = if model.setup().bounds.unreduced { Reductions::default() } else { plan.reductions };
+    let asked = explore(model).threads(plan.threads.max(1)).mode(plan.mode).reductions(reductions);
     let asked = asked.symmetry(symmetry).interrupt(plan.interrupt.as_deref().unwrap_or(&INTERRUPTED));
     let asked = plan.max_states.into_iter().fold(asked, Explorer::max_states);
     let asked = plan.max_depth.into_iter().fold(asked, Explorer::max_depth);

@@ -27,7 +27,7 @@ impl ServerActor {
     ///
     /// Sets timers and choices only when they change, and touches the state only when it changes. The checker can
     /// then recognise an event without effect.
-    fn handle(&self, state: &mut Cow<Server>, event: &Event, out: &mut Out<Self>) {
+    pub(crate) fn handle(&self, state: &mut Cow<Server>, event: &Event, out: &mut Out<Self>) {
         let (after, done) = self.react(state, event);
         for (to, message) in done.sent {
             out.send(actor_id(to), message);

@@ -53,6 +53,8 @@ pub struct Phase {
     pub is_slow: fn(NodeId, NodeId) -> bool,
     /// Returns whether a server's disk is stalled.
     pub is_stalled: fn(NodeId) -> bool,
+    /// Server whose election timeout is always the shortest, and less than half of the others'. `None` if they take turns.
+    pub hasty: Option<NodeId>,
     /// Whether leaders send heartbeats. A short phase without them shows that the cluster need not wait for the next one.
     pub has_heartbeats: bool,
     /// Whether a client keeps proposing commands to every leader.
@@ -80,7 +82,10 @@ impl Schedule {
     ///
     /// Returns an explanation if the condition does not hold, or if the servers never stop exchanging messages.
     pub fn holds(&self, servers: &[&Server]) -> CheckResult {
-        self.run(servers).map_err(|(why, timeline)| format!("{why}: {}", timeline.join(" · ")))
+        // A run without a timeline is much faster, so only a failure is told.
+        let told =
+            |_| self.run(servers).map_err(|(why, timeline)| format!("{why}: {}", timeline.join(" · ")));
+        self.finish(&mut Run::of(servers, self.hasty())).or_else(told)
     }
 
     /// Runs the schedule as [`holds`](Schedule::holds) does.
@@ -89,17 +94,25 @@ impl Schedule {
     ///
     /// Returns what is wrong at the end, and the events that lead there.
     pub fn run(&self, servers: &[&Server]) -> Result<(), (String, Vec<String>)> {
-        let mut run = Run::of(servers);
+        let mut run = Run::of(servers, self.hasty());
+        run.timeline = Some(Vec::new());
+        self.finish(&mut run).map_err(|why| (why, run.timeline.unwrap_or_default()))
+    }
+
+    fn finish(&self, run: &mut Run) -> CheckResult {
         let mut ends = Vec::new();
         for phase in self.phases {
-            run.timeline.push(format!("{} phase {}", run.now, ends.len() + 1));
-            let result = if ends.is_empty() { run.run_phase(phase) } else { run.run_later_phase(phase) };
-            if let Err(why) = result {
-                return Err((why, run.timeline));
+            if let Some(timeline) = &mut run.timeline {
+                timeline.push(format!("{} phase {}", run.now, ends.len() + 1));
             }
+            run.run_phase(phase)?;
             ends.push(run.rafts().cloned().collect());
         }
-        (self.goal)(&ends).map_err(|why| (why, run.timeline))
+        (self.goal)(&ends)
+    }
+
+    fn hasty(&self) -> Option<NodeId> {
+        self.phases.first().and_then(|phase| phase.hasty)
     }
 }
 
@@ -111,6 +124,7 @@ const NO_FAULTS: Phase = Phase {
     is_cut: |_, _| false,
     is_slow: |_, _| false,
     is_stalled: |_| false,
+    hasty: None,
     has_heartbeats: true,
     proposes: false,
     request: None,
@@ -148,6 +162,24 @@ pub const LIVENESS: &[Property] = &[
         check: Check::Liveness(&Schedule {
             phases: &[Phase { is_cut: |from, to| is_one_of(from, to, NodeId(1)), ..NO_FAULTS }],
             goal: |ends| others_follow_one_leader(ends, &[NodeId(1)]),
+        }),
+    },
+    Property {
+        name: "a server that was cut off catches up",
+        section: "§5.1, D 9.6",
+        statement: "n1 is cut off in whatever role it has, and returns: all servers follow one leader, and commit its whole log",
+        check: Check::Liveness(&Schedule {
+            phases: &[Phase { is_cut: |from, to| is_one_of(from, to, NodeId(1)), ..NO_FAULTS }, NO_FAULTS],
+            goal: |ends| others_follow_one_leader(ends, &[]),
+        }),
+    },
+    Property {
+        name: "a hasty server does not block elections",
+        section: "§5.2, §5.6",
+        statement: "n1 always times out first, even if it cannot win: a leader is elected, and all servers commit its whole log",
+        check: Check::Liveness(&Schedule {
+            phases: &[Phase { hasty: Some(NodeId(1)), ..NO_FAULTS }],
+            goal: |ends| others_follow_one_leader(ends, &[]),
         }),
     },
     Property {

@@ -3,8 +3,11 @@
 use std::cell::RefCell;
 use std::collections::{HashMap, VecDeque};
 use std::convert::Infallible;
+use std::hash::Hash;
+use std::rc::Rc;
 
 use raftlab_core::{Apply, Batch, Driver, Input, Message, NodeId, Output, Raft, Role, Term, Time, Timer};
+use siphasher::sip128::{Hasher128, SipHasher13};
 
 use super::{COMMIT, ELECTION, HEARTBEAT, PROPOSAL, Phase, propose};
 use crate::property::CheckResult;
@@ -16,12 +19,18 @@ const ELECTION_TIMEOUTS: u64 = 7;
 /// Number of deliveries within one tick after which the schedule reports an endless exchange of messages.
 const DELIVERIES_MAX: u32 = 10_000;
 
-/// Maximum number of phases whose result a thread remembers.
-const REMEMBERED_MAX: usize = 1024;
+/// Maximum number of moments from which a thread remembers the end of the phase.
+const REMEMBERED_MAX: usize = 1 << 15;
+/// Number of moments at the start of a phase at which a run looks for its end among the remembered ones.
+const LOOKUPS: usize = 4;
+
+/// Hash of the faults of a phase, of the times of its end and its next proposal, and of a run at some moment of it.
+type Moment = u128;
 
 thread_local! {
-    /// Runs after a phase, by the address of the phase and the run before it. Their timelines have only that phase.
-    static REMEMBERED: RefCell<HashMap<(usize, Run), (Run, CheckResult)>> = RefCell::default();
+    /// Runs at the end of a phase, by earlier moments of it. One round of heartbeats or one election makes most states of
+    /// a search equal.
+    static REMEMBERED: RefCell<HashMap<Moment, Rc<Run>>> = RefCell::default();
 }
 
 /// A schedule in progress.
@@ -34,8 +43,8 @@ pub(super) struct Run {
     /// Deadline of each running timer in ticks, with the position of its server. The earliest is first.
     deadlines: Vec<(u64, usize, Timer)>,
     pub(super) now: u64,
-    /// Changes of roles and terms, with their times, for the explanation.
-    pub(super) timeline: Vec<String>,
+    /// Changes of roles and terms, with their times, if an explanation is wanted.
+    pub(super) timeline: Option<Vec<String>>,
 }
 
 /// A server without its ghost variables, which would keep a run from ever repeating itself.
@@ -50,7 +59,7 @@ struct Host {
 }
 
 impl Run {
-    pub(super) fn of(servers: &[&Server]) -> Run {
+    pub(super) fn of(servers: &[&Server], hasty: Option<NodeId>) -> Run {
         let host = |server: &&Server| Host {
             driver: server.driver.clone(),
             writing: server.writing.clone(),
@@ -60,11 +69,11 @@ impl Run {
         let now = servers.iter().map(|server| u64::from(server.clock.now)).max().unwrap_or_default();
         let mut deadlines = Vec::new();
         for (at, raft) in servers.iter().map(|server| server.raft()).enumerate() {
-            deadlines.extend(raft.timers().map(|timer| (now + duration(raft, timer), at, timer)));
+            deadlines.extend(raft.timers().map(|timer| (now + duration(raft, timer, hasty), at, timer)));
         }
         deadlines.sort_unstable();
         let (hosts, in_flight) = (servers.iter().map(host).collect(), VecDeque::new());
-        Run { hosts, in_flight, delayed: Vec::new(), deadlines, now, timeline: Vec::new() }
+        Run { hosts, in_flight, delayed: Vec::new(), deadlines, now, timeline: None }
     }
 
     /// Returns the cores.
@@ -72,27 +81,31 @@ impl Run {
         self.hosts.iter().map(|host| host.driver.raft())
     }
 
-    /// Runs a phase other than the first, and caches the result. Most states of a search are equal after the first
-    /// phase.
-    pub(super) fn run_later_phase(&mut self, phase: &'static Phase) -> CheckResult {
-        let earlier = std::mem::take(&mut self.timeline);
-        let result = REMEMBERED.with_borrow_mut(|remembered| {
-            if remembered.len() == REMEMBERED_MAX {
-                remembered.clear();
-            }
-            let key = (std::ptr::from_ref(phase).addr(), self.clone());
-            let (after, result) = remembered.entry(key).or_insert_with(|| {
-                let result = self.run_phase(phase);
-                (self.clone(), result)
+    /// Runs a phase. A run without a timeline skips the rest of it if another run has been at the same moment.
+    pub(super) fn run_phase(&mut self, phase: &Phase) -> CheckResult {
+        let mut moments = Vec::new();
+        let end = self.run_until_remembered(phase, &mut moments)?;
+        if let Some(end) = &end {
+            self.clone_from(end);
+        }
+        if !moments.is_empty() {
+            let end = end.unwrap_or_else(|| Rc::new(self.clone()));
+            REMEMBERED.with_borrow_mut(|remembered| {
+                if remembered.len() >= REMEMBERED_MAX {
+                    remembered.clear();
+                }
+                remembered.extend(moments.into_iter().map(|moment| (moment, Rc::clone(&end))));
             });
-            self.clone_from(after);
-            result.clone()
-        });
-        self.timeline.splice(..0, earlier);
-        result
+        }
+        Ok(())
     }
 
-    pub(super) fn run_phase(&mut self, phase: &Phase) -> CheckResult {
+    /// Runs a phase to its end, or returns that end as soon as it is remembered. Adds the unknown moments to `moments`.
+    fn run_until_remembered(
+        &mut self,
+        phase: &Phase,
+        moments: &mut Vec<Moment>,
+    ) -> Result<Option<Rc<Run>>, String> {
         let (end, mut proposal) = (self.now + phase.ticks, self.now + 3);
         for (due, ..) in self
             .deadlines
@@ -110,6 +123,18 @@ impl Run {
         let mut cycles = CycleDetector::default();
         loop {
             self.deliver_all(phase)?;
+            let is_settled = self.deadlines.first().is_none_or(|(due, ..)| *due > self.now);
+            if is_settled && self.timeline.is_none() && moments.len() < LOOKUPS && self.now < end {
+                let moment = self.moment(phase, [end, proposal]);
+                let known = REMEMBERED.with_borrow(|remembered| remembered.get(&moment).cloned());
+                // The hash lacks some settings, such as a disabled rule, and an earlier search may have had others.
+                if let Some(end) =
+                    known.filter(|end| end.rafts().map(Raft::config).eq(self.rafts().map(Raft::config)))
+                {
+                    return Ok(Some(end));
+                }
+                moments.push(moment);
+            }
             if !phase.proposes
                 && let Some(past) = cycles.find(self)
             {
@@ -121,7 +146,7 @@ impl Run {
             let next = timeout.min(arrival).min(if phase.proposes { proposal } else { u64::MAX });
             self.now = next.min(end);
             if next > end {
-                return Ok(());
+                return Ok(None);
             } else if next == arrival {
                 for (from, to, message) in std::mem::take(&mut self.delayed) {
                     self.deliver(to, Input::Receive { from, message }, phase);
@@ -137,14 +162,25 @@ impl Run {
         }
     }
 
+    fn moment(&self, phase: &Phase, times: [u64; 2]) -> Moment {
+        let &Phase { is_cut, is_slow, is_stalled, hasty, proposes, .. } = phase;
+        let mut hasher = SipHasher13::new();
+        ([is_cut as usize, is_slow as usize, is_stalled as usize], hasty, proposes, times, self)
+            .hash(&mut hasher);
+        hasher.finish128().as_u128()
+    }
+
     /// Skips as many whole repetitions of what happened since `earlier` as fit into the phase.
     fn skip_repetitions(&mut self, earlier: &Run, end: u64) {
         let every = self.now - earlier.now;
         let by = end.saturating_sub(self.now) / every * every;
         self.now += by;
         self.deadlines.iter_mut().for_each(|(due, ..)| *due += by);
-        if by > 0 && self.timeline.len() > earlier.timeline.len() {
-            self.timeline.push(format!("the same every {every} ticks, until {}", self.now));
+        if by > 0
+            && self.timeline != earlier.timeline
+            && let Some(timeline) = &mut self.timeline
+        {
+            timeline.push(format!("the same every {every} ticks, until {}", self.now));
         }
     }
 
@@ -194,7 +230,7 @@ impl Run {
     fn carry_out(&mut self, at: usize, phase: &Phase) {
         loop {
             if let Some(input) = self.hosts[at].inputs.pop_front() {
-                self.step(at, input);
+                self.step(at, input, phase.hasty);
             }
             let Host { driver, writing, received, inputs } = &mut self.hosts[at];
             let Output { messages, batch, apply, chunks_to_send, chunks_to_store, .. } = driver.output();
@@ -218,18 +254,18 @@ impl Run {
     }
 
     /// Passes a server one input. Starts the timers that its core asks for, and drops those that have stopped.
-    fn step(&mut self, at: usize, input: Input) {
+    fn step(&mut self, at: usize, input: Input, hasty: Option<NodeId>) {
         let Run { hosts, deadlines, now, timeline, .. } = self;
         let was = term_and_role(hosts[at].driver.raft());
         hosts[at].driver.step_observed(Time(*now), input, |raft, effects| {
             let is = term_and_role(raft);
-            if was != is {
+            if let Some(timeline) = timeline.as_mut().filter(|_| was != is) {
                 timeline.push(format!("{now} {} {} {}", raft.id(), is.1, is.0));
             }
             deadlines
                 .retain(|(_, of, timer)| *of != at || raft.runs(*timer) && !effects.restart.contains(timer));
             for timer in effects.restart.iter().filter(|timer| raft.runs(**timer)) {
-                let deadline = (*now + duration(raft, *timer), at, *timer);
+                let deadline = (*now + duration(raft, *timer, hasty), at, *timer);
                 if let Err(place) = deadlines.binary_search(&deadline) {
                     deadlines.insert(place, deadline);
                 }
@@ -271,8 +307,10 @@ fn term_and_role(raft: &Raft) -> (Term, &'static str) {
     (raft.term(), role)
 }
 
-fn duration(raft: &Raft, timer: Timer) -> u64 {
+fn duration(raft: &Raft, timer: Timer, hasty: Option<NodeId>) -> u64 {
     match timer {
+        Timer::Election if hasty == Some(raft.id()) => ELECTION + 1,
+        Timer::Election if hasty.is_some() => 2 * ELECTION + 3 * raft.id().0,
         Timer::Commit => COMMIT,
         Timer::Heartbeat | Timer::Retry(_) => HEARTBEAT,
         Timer::LeaderContact | Timer::Quorum | Timer::Transfer => ELECTION,

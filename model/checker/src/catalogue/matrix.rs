@@ -1,0 +1,361 @@
+//! Worlds in which features meet by construction.
+//!
+//! **Problem.** Real bugs sit where two features meet, such as a restart during a snapshot transfer. A list of worlds
+//! that is picked by hand has the meetings that its authors thought of.
+//!
+//! **Idea.** A table of [`FEATURES`] says how each changes the bounds of a world, and how to see that it is at work. Every
+//! pair then gets its worlds, and in the deep tier every triple. A world is VACUOUS unless it reaches a state in which all
+//! its features are at work at the same moment.
+//!
+//! | size | features | why this size |
+//! |---|---|---|
+//! | one server | each, together with commands, restarts and a slow disk | it is its own majority, and nobody corrects it |
+//! | two servers, two terms | each pair; deep: each triple | a change of leader is cheap |
+//! | three servers, one term | each pair; transfers alone, in two terms | a follower can lag while the others commit |
+//! | four servers, one term | each alone | a majority of an even number is more than half |
+//!
+//! The worlds of one and two servers also test liveness, with the schedules of their features.
+//!
+//! To add a feature, add its row.
+
+use raftlab_core::{
+    Entry, Flow, Lease, LeaseState, Payload, Progress, QuorumCheck, Raft, ReadMode, Role, Span,
+};
+use raftlab_model::{Bounds, Disk, Seen, Server, Witness};
+
+#[allow(clippy::wildcard_imports, reason = "the table uses most liveness properties")]
+use super::liveness::*;
+use super::{Check, Scope};
+
+/// A feature of Raft or of its environment.
+#[derive(Debug)]
+pub struct Feature {
+    /// Name in lists and witnesses.
+    pub name: &'static str,
+    /// Adds the feature to the bounds of a world.
+    add: fn(&mut Bounds),
+    /// Returns whether the feature is at work in a server.
+    is_at_work: fn(&Server) -> bool,
+    /// Liveness properties that need the feature.
+    liveness: &'static [&'static str],
+    kind: Kind,
+}
+
+/// What keeps a feature from meeting others.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Kind {
+    /// Nothing.
+    Plain,
+    /// It needs a second server.
+    BetweenServers,
+    /// It is a read mode.
+    Read,
+}
+
+/// Numbers of servers. They are a dimension too: each meets each feature.
+pub const SIZES: [usize; 4] = [1, 2, 3, 4];
+
+/// A lease of one tick. It is just safe if clocks differ by at most one tick.
+const LEASE: Lease = Lease { promise: Span(3), drift: Span(2) };
+
+/// All features. The first three are in every world of one server.
+pub const FEATURES: &[Feature] = &[
+    Feature {
+        name: "commands",
+        add: |bounds| bounds.max_proposals = bounds.max_proposals.max(1),
+        is_at_work: |server| !commands(server).is_empty(),
+        liveness: &[FOLLOWERS_LEARN_OF_COMMIT],
+        kind: Kind::Plain,
+    },
+    Feature {
+        name: "restarts",
+        add: |bounds| bounds.max_crashes = 1,
+        is_at_work: has_restarted,
+        liveness: &[],
+        kind: Kind::Plain,
+    },
+    Feature {
+        name: "slow disk",
+        add: |bounds| bounds.disk = Disk::Buffered,
+        is_at_work: |server| !server.is_synced(),
+        liveness: &[],
+        kind: Kind::Plain,
+    },
+    Feature {
+        name: "pre-vote",
+        add: |bounds| {
+            bounds.features.pre_vote = true;
+            // One more timeout starts a pre-vote that leads to no election.
+            bounds.max_timeouts = bounds.max_timeouts.map(|timeouts| timeouts + 1);
+        },
+        is_at_work: |server| matches!(server.raft().role(), Role::PreCandidate { .. }),
+        liveness: &[],
+        kind: Kind::BetweenServers,
+    },
+    Feature {
+        name: "check-quorum",
+        add: |bounds| bounds.features.check_quorum = true,
+        is_at_work: |server| matches!(server.raft().role(), Role::Leader { quorum, .. } if *quorum != QuorumCheck::default()),
+        liveness: &[],
+        kind: Kind::Plain,
+    },
+    Feature {
+        name: "transfers",
+        add: |bounds| bounds.max_transfers = 1,
+        is_at_work: |server| matches!(server.raft().role(), Role::Leader { transfer: Some(_), .. }),
+        liveness: &[],
+        kind: Kind::BetweenServers,
+    },
+    Feature {
+        name: "membership",
+        add: |bounds| bounds.max_config_changes = 1,
+        is_at_work: |server| server.raft().log().changes().next().is_some(),
+        liveness: &[REMOVED_SERVER_FALLS_SILENT],
+        kind: Kind::BetweenServers,
+    },
+    Feature {
+        name: "snapshots",
+        add: |bounds| {
+            bounds.max_compactions = 1;
+            // With a command, a snapshot has two chunks. Only a third server can lag behind one.
+            if bounds.servers > 2 {
+                (bounds.max_proposals, bounds.max_retries) = (bounds.max_proposals.max(1), 1);
+            }
+        },
+        is_at_work: |server| match server.raft().config().initial_membership().voters().len() {
+            ..=2 => server.raft().snapshot().is_some(),
+            _ => server
+                .raft()
+                .all_progress()
+                .any(|(_, progress)| matches!(progress.flow, Flow::Snapshot { .. })),
+        },
+        liveness: &[],
+        kind: Kind::Plain,
+    },
+    Feature {
+        name: "index reads",
+        add: |bounds| bounds.max_reads = 1,
+        is_at_work: is_reading,
+        liveness: &[READS_ANSWERED],
+        kind: Kind::Read,
+    },
+    Feature {
+        name: "log reads",
+        add: |bounds| (bounds.max_reads, bounds.features.reads) = (1, ReadMode::Log),
+        is_at_work: is_reading,
+        liveness: &[READS_ANSWERED],
+        kind: Kind::Read,
+    },
+    Feature {
+        name: "lease reads",
+        add: |bounds| {
+            (bounds.max_reads, bounds.features.reads) = (1, ReadMode::Lease(LEASE));
+            // The lease ends after one tick. After three, a follower may ask for pre-votes, or write a vote.
+            if bounds.servers <= 2 {
+                let needs_election = bounds.features.pre_vote || bounds.disk == Disk::Buffered;
+                (bounds.max_ticks, bounds.max_skew) = (if needs_election { 3 } else { 1 }, 1);
+            }
+        },
+        is_at_work: |server| {
+            let has_had_lease = server.raft().reads().is_some_and(|reads| reads.lease != LeaseState::None);
+            has_had_lease && server.ghosts.reads_answered > 0
+        },
+        liveness: &[READS_ANSWERED],
+        kind: Kind::Read,
+    },
+    Feature {
+        name: "retries",
+        add: |bounds| (bounds.max_proposals, bounds.max_resends) = (bounds.max_proposals.max(1), 1),
+        is_at_work: |server| commands(server).windows(2).any(|pair| pair[0].payload == pair[1].payload),
+        liveness: &[],
+        kind: Kind::Plain,
+    },
+    Feature {
+        name: "pipelining",
+        add: |bounds| {
+            // A retry or a change is the second entry.
+            let others = bounds.max_resends + bounds.max_config_changes;
+            (bounds.max_proposals, bounds.max_window) = (if others > 0 { 1 } else { 2 }, 2);
+        },
+        is_at_work: |server| has_two_in_flight(server.raft()),
+        liveness: &[NO_WINDOW_STAYS_CLOSED],
+        kind: Kind::BetweenServers,
+    },
+];
+
+impl Feature {
+    /// Returns why this feature and another one cannot be in one world, or `None` if they can.
+    fn why_not_with(&self, other: &Feature) -> Option<&'static str> {
+        let are_modes = self.kind == Kind::Read && other.kind == Kind::Read;
+        are_modes.then_some("a server has one read mode; the check `lease` changes it in a restart")
+    }
+
+    /// Returns why a cluster of this size cannot have the feature, or `None` if it can.
+    fn why_not_at(&self, servers: usize) -> Option<&'static str> {
+        (servers == 1 && self.kind == Kind::BetweenServers).then_some("it needs a second server")
+    }
+}
+
+/// A generated world: its size, and the features that meet in it.
+#[derive(Clone, Debug)]
+struct Meeting {
+    /// Number of servers.
+    servers: usize,
+    /// Features, in the order of [`FEATURES`].
+    features: Vec<&'static Feature>,
+}
+
+/// Returns the generated worlds of the quick tier, in their order in the check `features`.
+fn pairs() -> Vec<Meeting> {
+    let (always, others) = FEATURES.split_at(3);
+    let with_others = |feature| Meeting { servers: 1, features: always.iter().chain([feature]).collect() };
+    let of_one = others.iter().filter(|feature| feature.why_not_at(1).is_none()).map(with_others);
+    let of_three = meetings(3, 2).into_iter().filter(|meeting| !meeting.has_transfers());
+    of_one
+        .chain(meetings(2, 2))
+        .chain(of_three)
+        .chain(meetings(3, 1).into_iter().filter(Meeting::has_transfers))
+        .chain(meetings(4, 1))
+        .collect()
+}
+
+/// A feature together with a size, or with another feature.
+#[derive(Clone, Debug)]
+pub struct Cell {
+    /// The size or the other feature, in words.
+    pub with: String,
+    /// Numbers of the quick worlds of the check `features` in which the two meet, counted from 1.
+    pub worlds: Vec<usize>,
+    /// Reason why they cannot meet, if there is one.
+    pub why_empty: Option<&'static str>,
+}
+
+/// Returns a row for each feature. It has a cell for each of the [`SIZES`], and then one for each earlier feature.
+pub fn cells() -> Vec<Vec<Cell>> {
+    let all = pairs();
+    let row = |(at, feature): (usize, &Feature)| {
+        let worlds = |with: &dyn Fn(&Meeting) -> bool| {
+            let fitting = (1..).zip(&all).filter(|(_, meeting)| meeting.has(feature) && with(meeting));
+            fitting.map(|(number, _)| number).collect()
+        };
+        let sizes = SIZES.map(|size| Cell {
+            with: format!("{size} servers"),
+            worlds: worlds(&|meeting| meeting.servers == size),
+            why_empty: feature.why_not_at(size),
+        });
+        // Only these worlds have a witness for both at once.
+        let others = FEATURES[..at].iter().map(|other| Cell {
+            with: other.name.to_string(),
+            worlds: worlds(&|meeting| meeting.servers > 1 && meeting.has(other)),
+            why_empty: feature.why_not_with(other),
+        });
+        sizes.into_iter().chain(others).collect()
+    };
+    FEATURES.iter().enumerate().map(row).collect()
+}
+
+/// Returns the check with all generated worlds.
+pub(super) fn check() -> Check {
+    let scopes = |meetings: Vec<Meeting>| &*meetings.iter().map(Meeting::scope).collect::<Vec<_>>().leak();
+    Check {
+        name: "features",
+        explores: "every two features meet, with one to four servers",
+        why: "two features work alone, but not together",
+        quick: scopes(pairs()),
+        deep: scopes(meetings(2, 3)),
+        walked: None,
+    }
+}
+
+/// Returns a world of this size for every possible choice of `count` features.
+fn meetings(servers: usize, count: usize) -> Vec<Meeting> {
+    let mut choices = vec![Vec::<usize>::new()];
+    for _ in 0..count {
+        let extend = |chosen: Vec<usize>| {
+            let later = chosen.last().map_or(0, |last| last + 1)..FEATURES.len();
+            let fits =
+                |next: &usize| chosen.iter().all(|at| FEATURES[*at].why_not_with(&FEATURES[*next]).is_none());
+            later.filter(fits).map(|next| [&chosen[..], &[next]].concat()).collect::<Vec<_>>()
+        };
+        choices = choices.into_iter().flat_map(extend).collect();
+    }
+    let meeting =
+        |chosen: Vec<usize>| Meeting { servers, features: chosen.iter().map(|at| &FEATURES[*at]).collect() };
+    choices.into_iter().map(meeting).collect()
+}
+
+impl Meeting {
+    /// Returns whether the world has the feature.
+    fn has(&self, feature: &Feature) -> bool {
+        self.features.iter().any(|own| own.name == feature.name)
+    }
+
+    /// Returns whether the world has leadership transfers, which need a second term.
+    fn has_transfers(&self) -> bool {
+        self.features.iter().any(|feature| feature.name == "transfers")
+    }
+
+    fn bounds(&self) -> Bounds {
+        let terms: u32 = if self.servers <= 2 || self.has_transfers() { 2 } else { 1 };
+        let (max_term, max_timeouts) = (terms.into(), Some(terms));
+        let mut bounds = Bounds { servers: self.servers, max_term, max_timeouts, ..Bounds::default() };
+        self.features.iter().for_each(|feature| (feature.add)(&mut bounds));
+        bounds
+    }
+
+    /// Returns the world as the catalogue lists it. Like the catalogue, it lasts as long as the program.
+    fn scope(&self) -> Scope {
+        let at_once = |features: &[&Feature]| {
+            let names: Vec<_> = features.iter().map(|feature| feature.name).collect();
+            let conditions = features.iter().map(|feature| feature.is_at_work).collect::<Vec<_>>().leak();
+            let name = format!("at work at once: {}", names.join(", ")).leak();
+            &*Box::leak(Box::new(Witness { name, seen: Seen::AtOnce(conditions) }))
+        };
+        // A sole server is not leader and restarted at once.
+        let groups = self.features.chunks(if self.servers == 1 { 1 } else { self.features.len() });
+        let mut liveness = vec![LEADER_EMERGES, CUT_OFF_SERVER_CATCHES_UP, HASTY_SERVER_DOES_NOT_BLOCK];
+        for name in self.features.iter().flat_map(|feature| feature.liveness) {
+            liveness.extend((!liveness.contains(name)).then_some(name));
+        }
+        // A sole server cannot be cut off. With more than two, the schedules take ten times as long as the search.
+        liveness.truncate(match self.servers {
+            1 => 1,
+            2 => usize::MAX,
+            _ => 0,
+        });
+        Scope {
+            bounds: self.bounds().to_string().leak(),
+            witnesses: groups.map(at_once).collect::<Vec<_>>().leak(),
+            liveness: liveness.leak(),
+        }
+    }
+}
+
+/// Returns the commands in a server's log, including those that its snapshot has replaced.
+fn commands(server: &Server) -> Vec<Entry> {
+    let entries = server.observed().entries().into_owned();
+    entries.into_iter().filter(|entry| matches!(entry.payload, Payload::Command(_))).collect()
+}
+
+/// Returns whether a server has forgotten something, as only a restart makes it: what it had applied, or the leader
+/// whose entry it has.
+fn has_restarted(server: &Server) -> bool {
+    let raft = server.raft();
+    let has_followed = raft.log().last().term == raft.term() && raft.log().last().index.0 > 0;
+    // A leader that steps down knows no leader either, and neither does a pre-candidate that gives up.
+    let only_follows = server.ghosts.led_terms.is_empty() && !raft.config().features().pre_vote;
+    server.applied.0 < server.ghosts.applied.len() as u64
+        || has_followed && only_follows && raft.leader().is_none()
+}
+
+/// Returns whether a leader has a read that it has not answered yet.
+fn is_reading(server: &Server) -> bool {
+    let reads = server.raft().reads();
+    reads.is_some_and(|reads| reads.open.is_some() || !reads.waiting.is_empty() || !reads.logged.is_empty())
+}
+
+fn has_two_in_flight(raft: &Raft) -> bool {
+    let is_two_ahead = |progress: &Progress| progress.next_index.0 > progress.match_index.0 + 2;
+    raft.all_progress()
+        .any(|(_, progress)| matches!(progress.flow, Flow::Replicate { .. }) && is_two_ahead(progress))
+}

@@ -1,0 +1,163 @@
+//! The reductions hide nothing: compared with the full search, they reach the same servers and find the same violations.
+
+use std::collections::HashSet;
+use std::sync::{LazyLock, Mutex};
+
+use raftlab_checker::catalogue::CHECKS;
+use raftlab_checker::gallery;
+use raftlab_checker::search::{Plan, SearchResult, search};
+use raftlab_core::{Body, Message, NodeId, Rule, Term};
+use raftlab_explorer::{Error, Reductions, explore};
+use raftlab_model::{
+    Bounds, Event, Property, RaftModel, Seen, Server, ServerActor, Setup, Weakening, Witness,
+};
+use raftlab_viewer::Verdict;
+
+use crate::share::{Share, long_test};
+
+/// Maximum number of states without any reduction. Larger worlds are skipped.
+const STATES_MAX: u64 = 500_000;
+
+const REPLIES: Reductions = Reductions { replies_at_once: true, term_order: false };
+
+/// The servers of each state that a search has reached. A witness cannot capture, so this is shared.
+static REACHED: LazyLock<Mutex<HashSet<Vec<Server>>>> = LazyLock::new(Mutex::default);
+
+/// A witness that is never reached, and records what it is shown.
+static RECORDER: Witness = Witness {
+    name: "recorder",
+    seen: Seen::All(|servers| {
+        REACHED.lock().unwrap().insert(servers.iter().copied().cloned().collect());
+        false
+    }),
+};
+
+/// Searches without symmetry, and returns the result with the servers of all states.
+fn reached(setup: &Setup, reductions: Reductions) -> (SearchResult, HashSet<Vec<Server>>) {
+    static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
+    let _turn = ONE_AT_A_TIME.lock();
+    let setup = Setup { witnesses: [&setup.witnesses[..], &[&RECORDER]].concat(), ..setup.clone() };
+    let plan = Plan { reductions, without_symmetry: true, max_states: Some(STATES_MAX), ..Plan::default() };
+    let result = search("", setup, &plan, &|_| ()).expect("a search");
+    (result, std::mem::take(&mut REACHED.lock().unwrap()))
+}
+
+/// Returns a server after it has learned of a term, and forgotten the earlier ones.
+fn entered(server: &Server, term: Term, bounds: &Bounds) -> Server {
+    let news = Event::Deliver { from: NodeId(0), message: Message { term, body: Body::NewerTerm } };
+    let (mut server, _) = ServerActor::new(server.raft().id(), bounds, None, None).react(server, &news);
+    server.forget_before(server.raft().term());
+    server
+}
+
+/// Returns the verdict, and which witnesses were reached.
+fn verdicts(result: &SearchResult) -> (Verdict, Vec<bool>) {
+    (result.verdict(), result.witnesses.iter().map(|(_, depth)| depth.is_some()).collect())
+}
+
+fn setups() -> impl Iterator<Item = Setup> {
+    let scopes = CHECKS.iter().flat_map(|check| check.quick);
+    scopes
+        .map(|scope| Setup { liveness: Vec::new(), ..scope.setup() })
+        .filter(|setup| !setup.bounds.unreduced)
+}
+
+fn replies_at_once_reach_the_same_servers(share: Share) {
+    let mut compared = 0;
+    for setup in share.of_many(setups()) {
+        let (full, expected) = reached(&setup, Reductions::default());
+        if full.is_complete() {
+            let (reduced, servers) = reached(&setup, REPLIES);
+            assert_eq!(verdicts(&reduced), verdicts(&full), "{}", setup.bounds);
+            assert!(servers == expected, "{}", setup.bounds);
+            compared += usize::from(reduced.report.progress.states < full.report.progress.states);
+        }
+    }
+    println!("{compared} worlds have fewer states, and the same servers");
+    assert!(compared > 0);
+}
+long_test!(replies_at_once_reach_the_same_servers);
+
+fn term_order_reaches_the_same_servers_apart_from_their_past(share: Share) {
+    let mut compared = 0;
+    for setup in share.of_many(setups().filter(|setup| setup.why_not_in_term_order().is_none())) {
+        let (bounds, (full, expected)) = (&setup.bounds, reached(&setup, Reductions::default()));
+        if !full.is_complete() {
+            continue;
+        }
+        let (reduced, servers) = reached(&setup, Reductions::ALL);
+        assert_eq!(
+            (verdicts(&reduced), reduced.report.reductions),
+            (verdicts(&full), Reductions::ALL),
+            "{bounds}"
+        );
+        // Nothing is lost: each cluster is reached, with all its servers in its highest term.
+        for cluster in &expected {
+            let highest = cluster.iter().map(|server| server.raft().term()).max().expect("a server");
+            let cluster: Vec<_> = cluster.iter().map(|server| entered(server, highest, bounds)).collect();
+            assert!(servers.contains(&cluster), "{bounds}: {cluster:#?}");
+        }
+        // Little is added: each server is a real one, or a real one that has learned of a later term.
+        let distinct =
+            |clusters: &HashSet<Vec<Server>>| clusters.iter().flatten().cloned().collect::<HashSet<_>>();
+        let later =
+            |server: Server| (0..=bounds.max_term).map(move |term| entered(&server, Term(term), bounds));
+        let real: HashSet<_> = distinct(&expected).into_iter().flat_map(later).collect();
+        let added =
+            distinct(&servers).into_iter().find(|server| !real.contains(&entered(server, Term(0), bounds)));
+        assert_eq!(added, None, "{bounds}");
+        compared += 1;
+    }
+    println!("{compared} worlds were compared");
+    assert!(compared > 0);
+}
+long_test!(term_order_reaches_the_same_servers_apart_from_their_past);
+
+/// A core that breaks a premise may end the search with an error. It must never pass.
+fn every_counterexample_of_the_gallery_is_found(share: Share) {
+    let mut counts = [0; 3];
+    for entry in share.of(gallery::all()) {
+        // Term order must notice by itself if old messages matter.
+        let bounds = Bounds { unreduced: false, ..entry.bounds.clone() };
+        let setup = Setup { bounds, ..entry.setup() };
+        let is_ordered = setup.why_not_in_term_order().is_none();
+        let model = RaftModel::new(if is_ordered { setup } else { entry.setup() });
+        match explore(&model).threads(1).symmetry(false).reductions(Reductions::ALL).run() {
+            Ok(report) => assert!(report.discovery(entry.property).is_some(), "{}", entry.name),
+            Err(Error::NotOrdered(why)) => {
+                println!("{}: {}", entry.name, why.lines().next().unwrap_or_default());
+                counts[2] += 1;
+                continue;
+            }
+            Err(error) => panic!("{}: {error}", entry.name),
+        }
+        counts[usize::from(is_ordered)] += 1;
+    }
+    println!("found without term order, found with it, a premise is broken: {counts:?}");
+}
+long_test!(every_counterexample_of_the_gallery_is_found);
+
+#[test]
+fn a_broken_premise_leads_to_the_search_without_term_order() {
+    let entry = gallery::named("acks-of-this-term").expect("an entry");
+    let bounds = Bounds { unreduced: false, ..entry.bounds.clone() };
+    let setup = Setup { bounds, focus: Property::named("Election Safety"), ..entry.setup() };
+    assert_eq!(
+        (setup.weakening, setup.why_not_in_term_order()),
+        (Some(Weakening::Rule(Rule::AcksOfThisTerm)), None)
+    );
+    let plan = Plan { reductions: Reductions::ALL, ..Plan::default() };
+    assert_eq!(search("", setup, &plan, &|_| ()).expect("a search").report.reductions, REPLIES);
+}
+
+#[test]
+fn a_reduced_search_reports_the_shortest_counterexample_if_that_is_cheap() {
+    let entry = gallery::named("up-to-date-log").expect("an entry");
+    assert_eq!(entry.setup().why_not_in_term_order(), None);
+    let [full, reduced] = [Reductions::default(), Reductions::ALL].map(|reductions| {
+        let result = search("", entry.setup(), &Plan { reductions, ..Plan::default() }, &|_| ());
+        let violation = result.expect("a search").violation.expect("a violation");
+        (violation.execution.steps.len(), violation.shortest)
+    });
+    assert_eq!(reduced, full);
+}

@@ -1,0 +1,108 @@
+//! Term order: the search explores one term after another, and forgets the earlier ones.
+//!
+//! [`Terms`] has the general argument, and the premises that the explorer checks. This file has the rest of the argument
+//! for Raft. `model/checker/tests/reductions.rs` compares the search with the full one.
+//!
+//! # What is forgotten
+//!
+//! When a term begins, each server in an earlier one receives `NewerTerm`. So the core itself forgets its role, its vote
+//! and its progress. Logs, disks, commitIndex and state machines stay. Of the ghost variables, the server forgets which
+//! earlier terms it has led, and in which of them it learned of a commit.
+//!
+//! # Why no violation is missed
+//!
+//! Take a state that violates a property, and sort the execution that leads there. The search takes the same steps, but
+//! in its last state, the servers that lag have entered the highest term. It leaves out the deliveries of outdated
+//! messages. That these change nothing is a premise, which large searches check only on a sample. The worlds without term
+//! order deliver all of them.
+//!
+//! | property | why the search sees the violation |
+//! |---|---|
+//! | of one server, or of one step | Each server takes the same steps through the same states. Only a step into a new term is split into two. |
+//! | Log Matching, State Machine Safety, committed on a quorum, those of membership, snapshots and sessions | They read logs, disks, commitIndex and what was applied, which stay as they are. |
+//! | Election Safety | Both servers have led the term when it ends, and forget that only afterwards. |
+//! | Leader Completeness | What was committed in earlier terms is known before the leader's term begins. From then on, it only matters that they were earlier. |
+//! | matchIndex is correct | It compares two servers in the same term. If both lag, they were the same at the end of that term. |
+//!
+//! # Features
+//!
+//! Crashes, pipelining, snapshots, client retries, check-quorum and leadership transfers keep the premises. So do
+//! membership changes, if two kinds of message are never dropped. [`Setup::why_not_in_term_order`] lists the features
+//! that do not.
+
+use std::borrow::Cow;
+
+use raftlab_core::{Body, Message, NodeId, Term};
+use raftlab_explorer::Terms;
+use stateright::actor::{Id, Out};
+
+use crate::adapter::ServerActor;
+use crate::bounds::{Disk, NetworkKind};
+use crate::event::Event;
+use crate::server::Server;
+use crate::state::{RaftModel, Setup};
+use crate::witness::{LEADER_REELECTED, TWO_LEADERS_AT_ONCE};
+
+/// Sender of the message that tells a new term. No server has this name.
+const NOBODY: NodeId = NodeId(0);
+
+impl Setup {
+    /// Returns why this world cannot be searched in term order, or `None` if it can.
+    pub fn why_not_in_term_order(&self) -> Option<&'static str> {
+        let bounds = &self.bounds;
+        let needs_past = [TWO_LEADERS_AT_ONCE.name, LEADER_REELECTED.name];
+        let reasons = [
+            (bounds.max_term <= 1, "there is only one term"),
+            (bounds.unreduced, "the world is unreduced"),
+            (bounds.network != NetworkKind::Set, "the network does not keep messages"),
+            (!self.start.is_empty(), "the servers have a past"),
+            (self.checks_liveness(), "liveness depends on servers in earlier terms"),
+            (bounds.max_reads > 0, "a read compares moments at different servers"),
+            (bounds.lease().is_some(), "clocks run across terms"),
+            (bounds.disk == Disk::Buffered, "a crash can lose a term that is not on disk"),
+            (bounds.max_groups > 0, "a group's messages can leave in a later term"),
+            (bounds.features.pre_vote, "a pre-vote is answered in an earlier term"),
+            (
+                bounds.features.disregard_votes && bounds.max_config_changes > 0,
+                "a removal is told from an earlier term",
+            ),
+            (
+                self.witnesses.iter().any(|witness| needs_past.contains(&witness.name)),
+                "a witness is about an earlier leader",
+            ),
+        ];
+        reasons.into_iter().find_map(|(applies, why)| applies.then_some(why))
+    }
+}
+
+impl Server {
+    /// Forgets what the ghost variables say about single terms before `term`.
+    pub fn forget_before(&mut self, term: Term) {
+        self.ghosts.led_terms.retain(|led| *led >= term);
+        for committed_in in self.ghosts.committed_in.iter_mut().filter(|committed_in| **committed_in < term) {
+            *committed_in = Term(0);
+        }
+    }
+}
+
+impl Terms<ServerActor> for RaftModel {
+    fn of_state(&self, server: &Server) -> u64 {
+        server.raft().term().0
+    }
+
+    fn of_message(&self, message: &Message) -> u64 {
+        message.term.0
+    }
+
+    fn enter(&self, id: Id, server: &mut Cow<Server>, term: u64, out: &mut Out<ServerActor>) {
+        let message = Message { term: Term(term), body: Body::NewerTerm };
+        self.inner.actors[usize::from(id)].handle(server, &Event::Deliver { from: NOBODY, message }, out);
+        server.to_mut().forget_before(Term(term));
+    }
+
+    /// A removed server is told so in reply to a request for a vote, and believes it, whatever their terms are.
+    fn outlives_term(&self, message: &Message) -> bool {
+        self.setup.bounds.max_config_changes > 0
+            && matches!(message.body, Body::RequestVote { .. } | Body::Removed { .. })
+    }
+}

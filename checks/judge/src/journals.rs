@@ -52,7 +52,7 @@ use raftlab_core::{NodeId, Rule};
 use raftlab_model::{Server, Weakening};
 use raftlab_node::journal::Record;
 
-pub use self::events::{Events, decode_commands, describe_command, is_generated};
+pub use self::events::{Events, decode_commands, describe_command, is_generated, readable};
 pub use self::figures::{Commit, Figures, ServerFigures};
 pub use self::properties::{CheckedProperty, When, when};
 pub use self::read::{IncarnationId, Position};

@@ -28,8 +28,10 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use clap::Args;
 use parking_lot::Mutex;
-use raftlab_check::commands::explore::{Explorer, Limits};
+use raftlab_check::commands::explore::{Commands, Explorer, Limits};
+use raftlab_checker::execution::Execution;
 use raftlab_cli::console::Console;
+use raftlab_judge::journals::{decode_commands, describe_command, readable};
 use raftlab_live::directory::is_run;
 use raftlab_server::http::guard::{self, Access};
 use raftlab_units::Failure;
@@ -180,7 +182,16 @@ fn explorer(question: Question, cancel: &Cancel) -> Result<Response, Refused> {
     let model = search::model(&question.scenario, &question.rule, cancel)?;
     let limits =
         Limits { time: search::DURATION_MAX, bytes: search::bytes_max(model.setup()), absence: ABSENCE };
-    let (explorer, guard) = (Explorer::bind("127.0.0.1:0")?, CancelOnDrop::default());
+    let (mut explorer, guard) = (Explorer::bind("127.0.0.1:0")?, CancelOnDrop::default());
+    explorer.commands = Some(Commands {
+        stream: |execution, violated| {
+            let mut stream =
+                Execution { describe: describe_command, ..execution.clone() }.stream("", violated);
+            decode_commands(&mut stream);
+            stream
+        },
+        text: readable,
+    });
     let (port, stop) = (explorer.address().port(), guard.0.clone());
     std::thread::spawn(move || explorer.serve(&model, limits, &stop));
     let mut running = EXPLORERS.lock();

@@ -156,6 +156,7 @@ fn the_explorer_continues_a_session_and_refuses_other_sites() {
     assert!(steps.contains("\"action\":\"crash n2\""), "{steps}");
     // The leader has just received the write, and has committed nothing but its no-op.
     assert!(steps.contains("n3@1 L 1 [1@1 2@1"), "{steps}");
+    assert!(steps.contains("2@1=session") && !steps.contains("0x"), "commands are text: {steps}");
     assert!(!steps.contains("fill its window"), "the leader keeps the window of the simulator: {steps}");
     assert_eq!(ask("GET /", "Host: 127.0.0.1\r\nSec-Fetch-Site: same-site").0, 200, "the web lab opens it");
     assert!(ask("GET /app.js", OWN).1.contains("/.status"));

@@ -15,7 +15,7 @@ use raftlab_checker::{catalogue, gallery, memory};
 use raftlab_model::{RaftModel, Setup};
 use raftlab_units::Failure;
 
-pub use self::server::{Explorer, Limits};
+pub use self::server::{Commands, Explorer, Limits};
 use super::{Context, invalid};
 use crate::cli::ExploreArgs;
 
@@ -53,7 +53,7 @@ pub(super) fn explore(args: &ExploreArgs, context: &Context) -> Result<(), Failu
 }
 
 /// Returns the world to browse, and the URL path at which to start. It is the world of the trace, that of the disabled
-/// rule, or the first quick world of the check. With a disabled rule, only the property that it protects is tested,
+/// rule, or the chosen world of the check. With a disabled rule, only the property that it protects is tested,
 /// because the Explorer stops at the first violation.
 fn world(args: &ExploreArgs) -> Result<(RaftModel, String), Failure> {
     let check = catalogue::named(&args.check)?;
@@ -61,7 +61,10 @@ fn world(args: &ExploreArgs) -> Result<(RaftModel, String), Failure> {
         |setup: Setup| Ok::<_, Failure>(model(Setup { bounds: args.bounds.over(&setup.bounds)?, ..setup }));
     let Some(file) = &args.at else {
         let without = args.without.as_deref().map(gallery::find).transpose()?;
-        let setup = without.map_or(Setup::new(check.quick[0].bounds()), gallery::Counterexample::setup);
+        let setup = without.map_or(
+            Setup { witnesses: Vec::new(), ..check.world(args.tier, args.world)?.setup() },
+            gallery::Counterexample::setup,
+        );
         return Ok((bounded(setup)?, String::new()));
     };
     let trace = Trace::parse(&super::read(file)?).map_err(|error| invalid(file, error))?;

@@ -419,7 +419,7 @@ fn replace(text: &mut String) {
 ///
 /// The core does not know what a command means, and prints its bytes. This only translates that notation, wherever it
 /// stands. It does not depend on the words around it.
-fn readable(text: String) -> String {
+pub fn readable(text: String) -> String {
     if !text.contains("0x") {
         return text;
     }

@@ -14,6 +14,20 @@ use stateright::{Model, Path};
 
 const FILES: [&str; 4] = ["/", "/app.css", "/app.js", "/knockout-3.5.0.js"];
 
+/// Additions to the style sheet, which keep the diagram, the state and the next steps on the first screen. Long parts
+/// scroll, and start at their end.
+const STYLE: &str = "
+.hscroll { max-height: 58vh; display: flex; flex-direction: column-reverse; }
+.hscroll svg { flex: none; }
+.path-list { max-height: 24vh; overflow: auto; margin: 0.3em 0; }
+.main-flex-left, .main-flex-right { min-width: 0; }
+.main-flex-left h3 { display: none; }
+@media (max-width: 860px) {
+    .main-flex-right { order: -1; margin: 0 5px; }
+    .hscroll { width: auto; max-height: 45vh; }
+}
+";
+
 /// Returns the contents of the files, by their paths.
 pub fn files() -> io::Result<BTreeMap<&'static str, String>> {
     let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
@@ -22,7 +36,8 @@ pub fn files() -> io::Result<BTreeMap<&'static str, String>> {
     if !(0..1000).any(listens) {
         return Err(io::ErrorKind::TimedOut.into());
     }
-    let files = FILES.into_iter().map(|path| Ok((path, get(address, path)?))).collect();
+    let styled = |path, file: String| if path == "/app.css" { file + STYLE } else { file };
+    let files = FILES.into_iter().map(|path| Ok((path, styled(path, get(address, path)?)))).collect();
     // This request ends the server, so it may get no response.
     let _ = get(address, "/.states");
     files

@@ -10,11 +10,12 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use raftlab_checker::browse;
 use raftlab_checker::execution::Execution;
-use raftlab_explorer::{Limit, Progress, explore};
+use raftlab_explorer::{Discovery, Limit, Progress, explore};
 use raftlab_model::{Property, RaftModel, label};
 use raftlab_units::Failure;
 use raftlab_units::untrusted::foreign;
 use raftlab_viewer::draw;
+use raftlab_viewer::stream::Stream;
 use serde::Serialize;
 use serde_json::{Value, json};
 use stateright::{Expectation, Model};
@@ -29,6 +30,17 @@ pub struct Explorer {
     /// Host name in the address that was asked for.
     hosts: Vec<String>,
     files: BTreeMap<&'static str, String>,
+    /// Form in which commands are shown. By default they are text already, as those of the model are.
+    pub commands: Option<Commands>,
+}
+
+/// Functions that show encoded commands as text.
+#[derive(Clone, Copy, Debug)]
+pub struct Commands {
+    /// Returns the events of an execution.
+    pub stream: fn(&Execution, Option<&Property>) -> Stream,
+    /// Returns a text with each encoded command replaced.
+    pub text: fn(String) -> String,
 }
 
 /// Limits of the search that the button "Run to completion" starts.
@@ -52,7 +64,7 @@ struct Status {
     unique_state_count: u64,
     max_depth: u32,
     /// Each property with the path to its counterexample, if there is one.
-    properties: Vec<(Expectation, &'static str, Option<String>)>,
+    properties: Vec<(Expectation, String, Option<String>)>,
     /// Text that the page shows as the progress.
     recent_path: String,
     is_searching: bool,
@@ -76,6 +88,7 @@ impl Explorer {
             hosts: address.rsplit_once(':').map(|(host, _)| host.to_string()).into_iter().collect(),
             address: listener.local_addr().map_err(|error| failed(&error))?,
             server: Server::from_listener(listener, None).map_err(|error| failed(&error))?,
+            commands: None,
             files: page::files().map_err(|error| failed(&error))?,
         })
     }
@@ -87,10 +100,13 @@ impl Explorer {
 
     /// Answers requests until `stop` is set. Without requests, it notices that after [`Limits::absence`].
     pub fn serve(&self, model: &RaftModel, limits: Limits, stop: &AtomicBool) {
-        let properties = model.setup().judged().map(|property| (Expectation::Always, property.name, None));
+        // A line for each property would fill the screen. Those that are violated get their own.
+        let names: Vec<_> = model.setup().judged().map(|property| property.name).collect();
+        let all =
+            if let [name] = names[..] { name.to_string() } else { format!("all {} properties", names.len()) };
         let status = Status {
             model: model.setup().bounds.to_string(),
-            properties: properties.collect(),
+            properties: vec![(Expectation::Always, all, None)],
             ..Status::default()
         };
         let (status, is_closed) = (&Mutex::new(status), &AtomicBool::new(false));
@@ -115,8 +131,9 @@ impl Explorer {
                     }
                     (_, url) => {
                         let properties = json!(status.lock().properties);
-                        let successors =
-                            url.strip_prefix("/.states").and_then(|path| steps(model, path, &properties));
+                        let successors = url
+                            .strip_prefix("/.states")
+                            .and_then(|path| steps(model, path, &properties, self.commands));
                         let body =
                             successors.map(|json| json.to_string()).or_else(|| self.files.get(url).cloned());
                         body.map_or((404, String::new()), |body| (200, body))
@@ -143,13 +160,15 @@ impl Explorer {
 }
 
 /// Returns the steps that are possible after a [path](browse::path), or `None` if the path is not possible.
-fn steps(model: &RaftModel, path: &str, properties: &Value) -> Option<Value> {
+fn steps(model: &RaftModel, path: &str, properties: &Value, commands: Option<Commands>) -> Option<Value> {
     let execution = browse::follow(model, path)?;
+    let plain = Commands { stream: |execution, violated| execution.stream("", violated), text: |text| text };
+    let Commands { stream, text } = commands.unwrap_or(plain);
     let option = |place: usize, execution: &Execution| {
         let mut safety = Property::all().filter(|property| !property.is_liveness());
         let svg =
-            draw::svg(&execution.stream("", safety.find(|property| execution.violation(property).is_some())));
-        json!({"actionIndex": place, "state": format!("{:#?}", execution.last()), "svg": svg, "properties": properties})
+            draw::svg(&stream(execution, safety.find(|property| execution.violation(property).is_some())));
+        json!({"actionIndex": place, "state": text(format!("{:#?}", execution.last())), "svg": svg, "properties": properties})
     };
     if path.split('/').all(str::is_empty) {
         return Some(json!([option(0, &execution)]));
@@ -159,7 +178,7 @@ fn steps(model: &RaftModel, path: &str, properties: &Value) -> Option<Value> {
         let label = next.push(model, action)?.label.clone();
         let mut step = option(place, &next);
         (step["action"], step["outcome"]) =
-            (label.into(), next.record(execution.steps.len()).join("\n").into());
+            (text(label).into(), text(next.record(execution.steps.len()).join("\n")).into());
         Some(step)
     });
     steps.collect()
@@ -182,12 +201,18 @@ fn search(model: &RaftModel, limits: Limits, is_closed: &AtomicBool, status: &Mu
         Ok(report) => report,
         Err(error) => return status.recent_path = format!("the search failed: {error}"),
     };
-    for (_, name, path) in &mut status.properties {
-        let Some(violation) = report.discovery(name) else { continue };
-        let found = browse::path(model, violation.path.iter().map(label));
-        *path = found.ok().map(|found| found.trim_start_matches('/').to_string());
-    }
+    let line = |violation: &Discovery<RaftModel>| {
+        let path = browse::path(model, violation.path.iter().map(label)).ok();
+        (
+            Expectation::Always,
+            violation.property.to_string(),
+            path.map(|path| path.trim_start_matches('/').to_string()),
+        )
+    };
     let is_violated = report.violations().next().is_some();
+    if is_violated {
+        status.properties = report.violations().map(line).collect();
+    }
     status.done = report.is_complete() && !is_violated;
     status.recent_path = match report.limit {
         _ if is_violated => "stopped at the first violation",

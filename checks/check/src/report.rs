@@ -264,7 +264,7 @@ fn reductions(SearchResult { report, setup, .. }: &SearchResult, plan: &Plan) ->
             ),
         },
         _ if !plan.reductions.term_order || plan.cluster.is_some() => String::new(),
-        why => format!(" · no term order: {}", why.unwrap_or("it has failed, as the warning above says")),
+        why => format!(" · no term order: {}", why.unwrap_or("it fails with this core (-v says why)")),
     };
     report.reductions.any().then(|| format!("replies at once{order}"))
 }

@@ -1,6 +1,6 @@
 //! The reductions hide nothing: compared with the full search, they reach the same servers and find the same violations.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::sync::{LazyLock, Mutex};
 
 use raftlab_checker::catalogue::CHECKS;
@@ -16,7 +16,7 @@ use raftlab_viewer::Verdict;
 use crate::share::{Share, long_test};
 
 /// Maximum number of states without any reduction. Larger worlds are skipped.
-const STATES_MAX: u64 = 500_000;
+const STATES_MAX: u64 = 200_000;
 
 const REPLIES: Reductions = Reductions { replies_at_once: true, term_order: false };
 
@@ -37,7 +37,7 @@ fn reached(setup: &Setup, reductions: Reductions) -> (SearchResult, HashSet<Vec<
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
     let _turn = ONE_AT_A_TIME.lock();
     let setup = Setup { witnesses: [&setup.witnesses[..], &[&RECORDER]].concat(), ..setup.clone() };
-    let plan = Plan { reductions, without_symmetry: true, max_states: Some(STATES_MAX), ..Plan::default() };
+    let plan = Plan { reductions, without_symmetry: true, ..Plan::default() };
     let result = search("", setup, &plan, &|_| ()).expect("a search");
     (result, std::mem::take(&mut REACHED.lock().unwrap()))
 }
@@ -55,6 +55,13 @@ fn verdicts(result: &SearchResult) -> (Verdict, Vec<bool>) {
     (result.verdict(), result.witnesses.iter().map(|(_, depth)| depth.is_some()).collect())
 }
 
+/// Returns whether all states of a world can be recorded. With symmetry and without recording, that is found out quickly.
+fn is_small(setup: &Setup) -> bool {
+    let plan = Plan { max_states: Some(STATES_MAX / 4), ..Plan::default() };
+    let report = search("", setup.clone(), &plan, &|_| ()).expect("a search").report;
+    report.is_complete() && report.full_states <= STATES_MAX
+}
+
 fn setups() -> impl Iterator<Item = Setup> {
     let scopes = CHECKS.iter().flat_map(|check| check.quick);
     scopes
@@ -64,14 +71,12 @@ fn setups() -> impl Iterator<Item = Setup> {
 
 fn replies_at_once_reach_the_same_servers(share: Share) {
     let mut compared = 0;
-    for setup in share.of_many(setups()) {
+    for setup in share.of_many(setups()).filter(is_small) {
         let (full, expected) = reached(&setup, Reductions::default());
-        if full.is_complete() {
-            let (reduced, servers) = reached(&setup, REPLIES);
-            assert_eq!(verdicts(&reduced), verdicts(&full), "{}", setup.bounds);
-            assert!(servers == expected, "{}", setup.bounds);
-            compared += usize::from(reduced.report.progress.states < full.report.progress.states);
-        }
+        let (reduced, servers) = reached(&setup, REPLIES);
+        assert_eq!(verdicts(&reduced), verdicts(&full), "{}", setup.bounds);
+        assert!(servers == expected, "{}", setup.bounds);
+        compared += usize::from(reduced.report.progress.states < full.report.progress.states);
     }
     println!("{compared} worlds have fewer states, and the same servers");
     assert!(compared > 0);
@@ -80,11 +85,10 @@ long_test!(replies_at_once_reach_the_same_servers);
 
 fn term_order_reaches_the_same_servers_apart_from_their_past(share: Share) {
     let mut compared = 0;
-    for setup in share.of_many(setups().filter(|setup| setup.why_not_in_term_order().is_none())) {
+    for setup in
+        share.of_many(setups().filter(|setup| setup.why_not_in_term_order().is_none())).filter(is_small)
+    {
         let (bounds, (full, expected)) = (&setup.bounds, reached(&setup, Reductions::default()));
-        if !full.is_complete() {
-            continue;
-        }
         let (reduced, servers) = reached(&setup, Reductions::ALL);
         assert_eq!(
             (verdicts(&reduced), reduced.report.reductions),
@@ -92,9 +96,13 @@ fn term_order_reaches_the_same_servers_apart_from_their_past(share: Share) {
             "{bounds}"
         );
         // Nothing is lost: each cluster is reached, with all its servers in its highest term.
+        let mut known = HashMap::new();
         for cluster in &expected {
             let highest = cluster.iter().map(|server| server.raft().term()).max().expect("a server");
-            let cluster: Vec<_> = cluster.iter().map(|server| entered(server, highest, bounds)).collect();
+            let enter = |server| {
+                known.entry((server, highest)).or_insert_with(|| entered(server, highest, bounds)).clone()
+            };
+            let cluster: Vec<_> = cluster.iter().map(enter).collect();
             assert!(servers.contains(&cluster), "{bounds}: {cluster:#?}");
         }
         // Little is added: each server is a real one, or a real one that has learned of a later term.
@@ -147,7 +155,8 @@ fn a_broken_premise_leads_to_the_search_without_term_order() {
         (Some(Weakening::Rule(Rule::AcksOfThisTerm)), None)
     );
     let plan = Plan { reductions: Reductions::ALL, ..Plan::default() };
-    assert_eq!(search("", setup, &plan, &|_| ()).expect("a search").report.reductions, REPLIES);
+    let result = search("", Setup { remove_dead: true, ..setup }, &plan, &|_| ()).expect("a search");
+    assert_eq!((result.report.reductions, result.setup.remove_dead), (REPLIES, false));
 }
 
 #[test]

@@ -65,7 +65,7 @@ fn world(args: &ExploreArgs) -> Result<(RaftModel, String), Failure> {
             Setup { witnesses: Vec::new(), ..check.world(args.tier, args.world)?.setup() },
             gallery::Counterexample::setup,
         );
-        return Ok((bounded(setup)?, String::new()));
+        return Ok((bounded(setup)?, "/0".to_string()));
     };
     let trace = Trace::parse(&super::read(file)?).map_err(|error| invalid(file, error))?;
     let model = bounded(trace.setup().map_err(|error| invalid(file, error))?)?;

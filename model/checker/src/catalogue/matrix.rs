@@ -87,6 +87,8 @@ pub const FEATURES: &[Feature] = &[
             bounds.features.pre_vote = true;
             // One more timeout starts a pre-vote that leads to no election.
             bounds.max_timeouts = bounds.max_timeouts.map(|timeouts| timeouts + 1);
+            // A pre-candidate shows its restart only by what it had applied, and one follower needs a heartbeat for that.
+            bounds.max_heartbeats = u32::from(bounds.max_crashes > 0 && bounds.servers == 2);
         },
         is_at_work: |server| matches!(server.raft().role(), Role::PreCandidate { .. }),
         liveness: &[],

@@ -23,6 +23,9 @@ const SYMMETRIC_SERVERS_MAX: usize = 6;
 /// Maximum number of states that are visited to find the shortest counterexample, after a reduced search has found one.
 const SHORTENING_STATES_MAX: u64 = 5_000_000;
 
+/// Maximum number of states that are visited if term order has failed, unless the plan has its own limit.
+const UNORDERED_STATES_MAX: u64 = 20_000_000;
+
 /// Searches the world of `setup`.
 pub(super) fn search(setup: Setup, plan: &Plan, watch: Watch) -> Result<SearchResult, Failure> {
     let model = RaftModel::new(setup.clone());
@@ -40,7 +43,10 @@ pub(super) fn search(setup: Setup, plan: &Plan, watch: Watch) -> Result<SearchRe
     {
         warn!(%why, "searching again without term order");
         let reductions = Reductions { term_order: false, ..plan.reductions };
-        return search(setup, &Plan { reductions, resume: None, ..plan.clone() }, watch);
+        // Old messages may matter to this core, so none counts as dead. Only a violation is likely to end such a search.
+        let max_states = plan.max_states.or(Some(UNORDERED_STATES_MAX));
+        let plan = Plan { reductions, max_states, resume: None, ..plan.clone() };
+        return search(Setup { remove_dead: false, ..setup }, &plan, watch);
     }
     let report = result.map_err(|error| failure(&error, plan))?;
     // If several violations are equally short, the order of the properties decides.

@@ -15,10 +15,10 @@ use stateright::{Model, Path};
 const FILES: [&str; 4] = ["/", "/app.css", "/app.js", "/knockout-3.5.0.js"];
 
 /// Additions to the style sheet, which keep the diagram, the state and the next steps on the first screen. Long parts
-/// scroll, and start at their end.
+/// scroll. The diagram starts at its end.
 const STYLE: &str = "
 .hscroll { max-height: 58vh; display: flex; flex-direction: column-reverse; }
-.hscroll svg { flex: none; }
+.hscroll svg { flex: none; max-width: 100%; height: auto; }
 .path-list { max-height: 24vh; overflow: auto; margin: 0.3em 0; }
 .main-flex-left, .main-flex-right { min-width: 0; }
 .main-flex-left h3 { display: none; }

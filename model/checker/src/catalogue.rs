@@ -13,7 +13,7 @@
 //!
 //! The [`matrix`] generates the worlds in which two features meet. To add another world, write its bounds and its
 //! witnesses into the list below. `check run NAME` shows how many states it takes: all quick worlds together take about two
-//! minutes on two cores. A world that does not fit belongs into the deep tier.
+//! minutes on two cores. A world that does not fit belongs in the deep tier.
 
 mod liveness;
 pub mod matrix;

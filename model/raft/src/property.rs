@@ -14,7 +14,7 @@ mod sessions;
 use raftlab_core::NodeId;
 
 pub use self::interface::CoreStep;
-pub(crate) use self::interface::{broken_interface, unanswered};
+pub(crate) use self::interface::{broken_interface, transfer_target, unanswered};
 pub use self::liveness::{LIVENESS, Phase, Schedule};
 use crate::server::{Observed, Server, StepViolation};
 

@@ -18,7 +18,8 @@ use raftlab_core::{
 use crate::state_machine::renamed_value;
 
 /// Size of an applied entry in a Raft snapshot: one byte each for the term and the kind of payload, four for the payload.
-/// The index follows from the position. Then comes the mark of the snapshot. The rest is padding, so that a window holds as many chunks as entries.
+/// The index follows from the position. One more byte marks the snapshot. The rest is padding, so
+/// that a window holds as many chunks as entries.
 #[expect(clippy::cast_possible_truncation, reason = "the constant is small")]
 pub const ENTRY_BYTES: usize = Entry::OVERHEAD_BYTES as usize;
 

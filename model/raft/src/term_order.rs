@@ -100,7 +100,8 @@ impl Terms<ServerActor> for RaftModel {
         server.to_mut().forget_before(Term(term));
     }
 
-    /// A removed server is told so in reply to a request for a vote, and believes it, whatever their terms are.
+    /// Returns true for `RequestVote` and `Removed` if members change. A server answers an outdated `RequestVote` with
+    /// `Removed`, and that reply takes effect in any term.
     fn outlives_term(&self, message: &Message) -> bool {
         self.setup.bounds.max_config_changes > 0
             && matches!(message.body, Body::RequestVote { .. } | Body::Removed { .. })

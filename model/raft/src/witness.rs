@@ -13,7 +13,7 @@ use raftlab_core::{
     Term,
 };
 
-use crate::property::unanswered;
+use crate::property::{transfer_target, unanswered};
 use crate::server::{Group, Server};
 use crate::state_machine;
 
@@ -132,11 +132,15 @@ pub const TRANSFERRED: &Witness = &step("a follower campaigned without a pre-vot
         && was.raft().config().features().pre_vote
 });
 pub const TRANSFER_ABANDONED: &Witness = &step("a leadership transfer was abandoned", |was, is| {
-    successor(was).is_some() && successor(is).is_none() && is.raft().term() == was.raft().term()
+    transfer_target(was.raft()).is_some()
+        && transfer_target(is.raft()).is_none()
+        && is.raft().term() == was.raft().term()
 });
 pub const TRANSFER_REPLACED: &Witness =
     &step("a second leadership transfer replaced the first", |was, is| {
-        successor(was).zip(successor(is)).is_some_and(|(first, second)| first != second)
+        transfer_target(was.raft())
+            .zip(transfer_target(is.raft()))
+            .is_some_and(|(first, second)| first != second)
     });
 
 // Membership.
@@ -437,11 +441,6 @@ fn appended_retry_from_another(was: &Server, is: &Server) -> bool {
 fn holds_lease(server: &Server) -> bool {
     let now = u64::from(server.clock.now);
     server.raft().reads().is_some_and(|reads| matches!(reads.lease, LeaseState::Until(end) if now < end.0))
-}
-
-/// Returns the server to which a leader is transferring leadership.
-fn successor(server: &Server) -> Option<NodeId> {
-    if let Role::Leader { transfer, .. } = server.raft().role() { *transfer } else { None }
 }
 
 fn is_pre_candidate(server: &Server) -> bool {

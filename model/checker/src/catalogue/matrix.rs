@@ -1,7 +1,7 @@
-//! Worlds in which features meet by construction.
+//! Generated worlds that combine every two features (pairwise testing).
 //!
-//! **Problem.** Real bugs sit where two features meet, such as a restart during a snapshot transfer. A list of worlds
-//! that is picked by hand has the meetings that its authors thought of.
+//! **Problem.** Many real bugs need two features at once, such as a restart during a snapshot transfer. A hand-picked
+//! list of worlds has only the combinations that its authors thought of.
 //!
 //! **Idea.** A table of [`FEATURES`] says how each changes the bounds of a world, and how to see that it is at work. Every
 //! pair then gets its worlds, and in the deep tier every triple. A world is VACUOUS unless it reaches a state in which all
@@ -41,18 +41,18 @@ pub struct Feature {
     kind: Kind,
 }
 
-/// What keeps a feature from meeting others.
+/// Restriction on the worlds that can have a feature.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Kind {
-    /// Nothing.
+    /// No restriction.
     Plain,
-    /// It needs a second server.
+    /// The feature needs at least two servers.
     BetweenServers,
-    /// It is a read mode.
+    /// The feature is a read mode, and a world has only one.
     Read,
 }
 
-/// Numbers of servers. They are a dimension too: each meets each feature.
+/// Numbers of servers. Each is combined with every feature that it allows.
 pub const SIZES: [usize; 4] = [1, 2, 3, 4];
 
 /// A lease of one tick. It is just safe if clocks differ by at most one tick.
@@ -313,13 +313,13 @@ impl Meeting {
             let name = format!("at work at once: {}", names.join(", ")).leak();
             &*Box::leak(Box::new(Witness { name, seen: Seen::AtOnce(conditions) }))
         };
-        // A sole server is not leader and restarted at once.
+        // A sole server cannot show all its features in one state, so each has its own witness.
         let groups = self.features.chunks(if self.servers == 1 { 1 } else { self.features.len() });
         let mut liveness = vec![LEADER_EMERGES, CUT_OFF_SERVER_CATCHES_UP, HASTY_SERVER_DOES_NOT_BLOCK];
         for name in self.features.iter().flat_map(|feature| feature.liveness) {
             liveness.extend((!liveness.contains(name)).then_some(name));
         }
-        // A sole server cannot be cut off. With more than two, the schedules take ten times as long as the search.
+        // A sole server cannot be cut off. With more than two, the schedules take too long for the quick tier.
         liveness.truncate(match self.servers {
             1 => 1,
             2 => usize::MAX,

@@ -73,7 +73,7 @@ pub trait Terms<A: Actor>: Sync {
     /// Returns the term of a message.
     fn of_message(&self, message: &A::Msg) -> u64;
 
-    /// Does what the actor does when it learns of `term`, unless it has reached that term. May set timers and choices,
+    /// Moves an actor to `term`, as if a message had told it of that term, unless it has reached it. May set timers and choices,
     /// but must not send.
     ///
     /// In either case, it should also forget whatever only properties read, if that no longer matters from `term` on.

@@ -1,10 +1,10 @@
-//! What must **not** happen: only a few events may restart a timer, raise a term, or end a leadership.
+//! Properties that limit which events may restart a timer, raise a term, or make a leader step down.
 //!
-//! Mistakes of this kind are safe, and a calm cluster hides them. In production they cause elections, or prevent them.
+//! Such bugs do not violate safety, and do not show without faults. They cause needless elections, or prevent needed ones.
 
-use raftlab_core::{Body, Input, Message, NodeId, Raft, Role, Timer};
+use raftlab_core::{Body, Input, Message, NodeId, Role, Timer};
 
-use super::{CheckResult, CoreStep};
+use super::{CheckResult, CoreStep, transfer_target};
 
 /// Checks that no timer is restarted without cause. Such a restart can keep it from ever firing. Also checks the
 /// reverse for the election timer: a granted vote restarts it, and so do the leader's entries, even if they are rejected.
@@ -26,7 +26,7 @@ pub fn timers_restart_for_a_cause(step: &CoreStep) -> CheckResult {
         _ if !before.runs(timer) || !raft.runs(timer) || *input == Input::Timeout(timer) => true,
         Timer::Election => hears_leader || grants_vote || campaigns,
         Timer::LeaderContact => hears_leader,
-        Timer::Transfer => successor(before) != successor(raft),
+        Timer::Transfer => transfer_target(before) != transfer_target(raft),
         Timer::Heartbeat | Timer::Quorum | Timer::Commit => false,
         // Flow control decides this. The liveness properties check that it retries in time.
         Timer::Retry(_) => true,
@@ -90,8 +90,4 @@ pub fn leaders_step_down_for_a_cause(step: &CoreStep) -> CheckResult {
 
 fn received(input: &Input) -> Option<(NodeId, &Message)> {
     if let Input::Receive { from, message } = input { Some((*from, message)) } else { None }
-}
-
-fn successor(raft: &Raft) -> Option<NodeId> {
-    if let Role::Leader { transfer, .. } = raft.role() { *transfer } else { None }
 }

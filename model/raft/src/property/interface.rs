@@ -59,6 +59,11 @@ pub(crate) fn unanswered(raft: &Raft) -> Vec<ReadId> {
     open.chain(&reads.waiting).copied().chain(reads.logged.iter().map(|read| read.id)).collect()
 }
 
+/// Returns the server to which a leader is transferring leadership.
+pub(crate) fn transfer_target(raft: &Raft) -> Option<NodeId> {
+    if let Role::Leader { transfer, .. } = raft.role() { *transfer } else { None }
+}
+
 /// Checks that every running timer was started: a host starts no timer by itself, and one that has fired stops. Also
 /// checks that a follower tracks contact with its leader only if pre-vote, disregard-votes or a lease needs that.
 pub fn timers_are_started(step: &CoreStep) -> CheckResult {
@@ -399,8 +404,7 @@ fn answers_truly(step: &CoreStep) -> CheckResult {
             // A leader may step down as soon as it has sent TimeoutNow to its successor.
             let has_told = step.sent.iter().any(|(_, sent)| sent.body == Body::TimeoutNow);
             let is_as_asked = !matches!(input, Input::Transfer(asked) if *asked != to);
-            let target = if let Role::Leader { transfer, .. } = raft.role() { *transfer } else { None };
-            (has_told || target == Some(to)) && is_other_voter(raft, to) && is_as_asked
+            (has_told || transfer_target(raft) == Some(to)) && is_other_voter(raft, to) && is_as_asked
         }
         (Input::Propose(command), Some(Answer::Proposed(id))) => {
             raft.log().contains(id)

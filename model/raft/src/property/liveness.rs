@@ -82,10 +82,10 @@ impl Schedule {
     ///
     /// Returns an explanation if the condition does not hold, or if the servers never stop exchanging messages.
     pub fn holds(&self, servers: &[&Server]) -> CheckResult {
-        // A run without a timeline is much faster, so only a failure is told.
-        let told =
+        // A run without a timeline is faster. Only a failure is run again with one, for the explanation.
+        let explain =
             |_| self.run(servers).map_err(|(why, timeline)| format!("{why}: {}", timeline.join(" · ")));
-        self.finish(&mut Run::of(servers, self.hasty())).or_else(told)
+        self.finish(&mut Run::of(servers, self.hasty())).or_else(explain)
     }
 
     /// Runs the schedule as [`holds`](Schedule::holds) does.

@@ -26,7 +26,7 @@ const SAMPLE_MIN: usize = 4;
 /// Messages by their term and their content hash. The order does not depend on threads.
 type Messages<S> = BTreeMap<(u64, u128), Envelope<Msg<S>>>;
 
-/// What the messages of a check are.
+/// Origin of the messages that the premises are checked with.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Sent {
     /// Messages that the search has sent. It has delivered them in their own term.

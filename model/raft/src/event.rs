@@ -45,7 +45,7 @@ pub enum Tick {
     Change(Reconfiguration),
     /// The server takes a snapshot and compacts its log.
     Compact,
-    /// A snapshot that the server has received becomes durable.
+    /// The disk stores the oldest chunk that waits. With the last one, the snapshot is durable.
     Store,
     /// The server cannot write the snapshot that it has received, or that it is taking.
     FailSnapshot,

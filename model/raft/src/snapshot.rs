@@ -5,7 +5,8 @@
 //! a log below its base. The bytes are their own [reference](Snapshot::reference).
 //!
 //! In a real system, two snapshots have unrelated bytes, so chunks of both make up neither. Here an older snapshot would
-//! be a prefix of a newer one. So each entry carries a mark of its snapshot, and decodes as garbage in another one.
+//! be a prefix of a newer one. So each entry carries a mark of its snapshot, and decodes as garbage in another one. Two
+//! servers may also write the same state as different bytes, so in a chunk each entry names its sender, too.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -18,68 +19,82 @@ use raftlab_core::{
 use crate::state_machine::renamed_value;
 
 /// Size of an applied entry in a Raft snapshot: one byte each for the term and the kind of payload, four for the payload.
-/// The index follows from the position. One more byte marks the snapshot. The rest is padding, so
+/// The index follows from the position. Two more bytes name the snapshot and its writer. The rest is padding, so
 /// that a window holds as many chunks as entries.
 #[expect(clippy::cast_possible_truncation, reason = "the constant is small")]
 pub const ENTRY_BYTES: usize = Entry::OVERHEAD_BYTES as usize;
 
 /// Position of the mark among the bytes of an entry.
 const MARK_AT: usize = 6;
+/// Position of the number of the server that sent an entry in a chunk. It is 0 in a snapshot that is intact.
+const WRITER_AT: usize = 7;
 
 const NOOP: u8 = 0;
 const COMMAND: u8 = 1;
 const MEMBERSHIP: u8 = 2;
 
-/// The bytes of a leader's snapshots that a host holds for its core. A crash loses them.
+/// The chunks of a leader's snapshots that a host holds for its core. A crash loses them.
+///
+/// As in a real server, chunks wait in a queue for the disk, and the core goes on meanwhile.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Received {
-    /// Bytes so far of the snapshot that is arriving.
+    /// Bytes stored so far of the snapshot that is arriving.
     part: Vec<u8>,
-    /// Snapshot that has arrived completely and is not durable yet, as one chunk.
-    whole: Option<Arc<Chunk>>,
+    /// Chunks that wait for the disk, oldest first.
+    waiting: Vec<Chunk>,
 }
 
 impl Received {
-    /// Adds a chunk. Returns the inputs that follow for the core: a host answers in order, so an earlier snapshot is
-    /// completed first. The last chunk is answered by [`complete`](Received::complete).
-    pub(crate) fn add(&mut self, chunk: &Chunk) -> [Option<Input>; 2] {
-        let earlier = self.complete();
+    /// Adds chunks to the queue.
+    pub fn add(&mut self, chunks: Vec<Chunk>) {
+        self.waiting.extend(chunks);
+    }
+
+    /// Returns the chunks that wait for the disk, oldest first.
+    pub fn waiting(&self) -> &[Chunk] {
+        &self.waiting
+    }
+
+    /// Stores the oldest chunk, if one waits, and returns the input that confirms it.
+    pub fn store(&mut self) -> Option<Input> {
+        let chunk = self.take_oldest()?;
         if chunk.offset == 0 {
             self.part.clear();
         }
         self.part.extend_from_slice(&chunk.data);
-        if chunk.is_last() {
-            let data = std::mem::take(&mut self.part).into();
-            self.whole = Some(Chunk { offset: 0, data, ..chunk.clone() }.into());
+        if !chunk.is_last() {
+            return Some(chunk.stored());
         }
-        [earlier, (!chunk.is_last()).then(|| chunk.stored())]
+        // Only the entries of the first writer become readable.
+        let mut state = std::mem::take(&mut self.part);
+        let first = state.get(WRITER_AT).copied();
+        writers(&mut state).filter(|writer| Some(**writer) == first).for_each(|writer| *writer = 0);
+        Some(chunk.completed(state.into()))
     }
 
-    /// Returns whether a whole snapshot waits to become durable.
-    pub fn is_complete(&self) -> bool {
-        self.whole.is_some()
+    /// Fails to store the oldest chunk, if one waits, and returns the input that says so. The rest of its snapshot gets
+    /// no answer.
+    pub fn fail(&mut self) -> Option<Input> {
+        let failed = self.take_oldest()?.failed();
+        let rest = self.waiting.iter().take_while(|chunk| chunk.offset > 0).count();
+        self.waiting.drain(..rest);
+        Some(failed)
     }
 
-    /// Returns the input that confirms the whole snapshot, if one waits.
-    pub(crate) fn complete(&mut self) -> Option<Input> {
-        self.whole.take().map(|whole| whole.completed(Arc::clone(&whole.data)))
-    }
-
-    /// Returns the input that abandons the whole snapshot, if one waits.
-    pub(crate) fn fail(&mut self) -> Option<Input> {
-        self.whole.take().map(|whole| whole.failed())
+    fn take_oldest(&mut self) -> Option<Chunk> {
+        (!self.waiting.is_empty()).then(|| self.waiting.remove(0))
     }
 
     /// Drops the bytes of a transfer that the core has given up. They would only make equal states differ.
     pub(crate) fn drop_unless_incoming(&mut self, raft: &Raft) {
-        if raft.incoming().is_none() {
+        if raft.incoming().is_none() && self.waiting.is_empty() {
             self.part.clear();
         }
     }
 
     pub(crate) fn renamed(&self, names: &impl Names) -> Received {
-        let whole = self.whole.as_ref().map(|whole| whole.renamed(names).into());
-        Received { part: names.state(&self.part).to_vec(), whole }
+        let waiting = self.waiting.iter().map(|chunk| chunk.renamed(names)).collect();
+        Received { part: names.state(&self.part).to_vec(), waiting }
     }
 }
 
@@ -90,18 +105,25 @@ pub(crate) fn take(raft: &Raft, through: Index) -> Input {
     Input::Compact { through, length: state.len() as u64, reference: state.into() }
 }
 
-/// Reads a chunk from its snapshot, and returns the receiver and the message.
-pub(crate) fn read(chunk: &ChunkToSend) -> (NodeId, Message) {
+/// Reads a chunk from the snapshot of the server `from`, and returns the receiver and the message.
+pub(crate) fn read(from: NodeId, chunk: &ChunkToSend) -> (NodeId, Message) {
     let position = |bytes| usize::try_from(bytes).unwrap_or(usize::MAX);
     // The snapshot of a recorded run is not its own reference. Its missing bytes count as no-ops.
     let bytes =
         chunk.snapshot.reference.iter().copied().skip(position(chunk.offset)).chain(std::iter::repeat(0));
-    (chunk.to, chunk.message(bytes.take(position(chunk.length)).collect()))
+    let mut data: Vec<_> = bytes.take(position(chunk.length)).collect();
+    writers(&mut data).for_each(|writer| *writer = u8::try_from(from.0).unwrap_or(u8::MAX));
+    (chunk.to, chunk.message(data.into()))
+}
+
+/// Returns the byte of each entry that names its writer.
+fn writers(state: &mut [u8]) -> impl Iterator<Item = &mut u8> {
+    state.iter_mut().skip(WRITER_AT).step_by(ENTRY_BYTES)
 }
 
 /// Encodes the state of a state machine that applied `entries`, starting at index 1.
 pub fn encode(entries: &[Entry]) -> Vec<u8> {
-    entries.iter().flat_map(|entry| encoded(entry, mark_of(entries.len()))).collect()
+    entries.iter().flat_map(|entry| encoded(entry, [mark_of(entries.len()), 0])).collect()
 }
 
 /// Returns the mark of a snapshot with this many entries. It is never 0, which fits every snapshot.
@@ -109,7 +131,7 @@ fn mark_of(entries: usize) -> u8 {
     u8::try_from(entries % 255 + 1).unwrap_or_default()
 }
 
-fn encoded(entry: &Entry, mark: u8) -> Vec<u8> {
+fn encoded(entry: &Entry, marks: [u8; 2]) -> Vec<u8> {
     let (kind, carried) = match &entry.payload {
         Payload::Noop => (NOOP, [0; 4]),
         Payload::Command(command) => (COMMAND, pad(&command.0)),
@@ -120,21 +142,24 @@ fn encoded(entry: &Entry, mark: u8) -> Vec<u8> {
         }
     };
     let term = u8::try_from(entry.id.term.0).unwrap_or(u8::MAX);
-    [&[term, kind][..], &carried, &[mark], &[0; ENTRY_BYTES - MARK_AT - 1]].concat()
+    [&[term, kind][..], &carried, &marks, &[0; ENTRY_BYTES - WRITER_AT - 1]].concat()
 }
 
 /// Returns the entries that led to an encoded state.
 pub fn decode(state: &[u8]) -> Vec<Entry> {
     let mut entries = decode_any(state);
-    let own = mark_of(entries.len());
-    for (entry, _) in entries.iter_mut().zip(marks(state)).filter(|(_, mark)| ![0, own].contains(mark)) {
+    let own = [[0, 0], [mark_of(entries.len()), 0]];
+    for (entry, _) in entries.iter_mut().zip(marks(state)).filter(|(_, marks)| !own.contains(marks)) {
         entry.payload = Payload::Command(Command::new(b"?"));
     }
     entries
 }
 
-fn marks(state: &[u8]) -> impl Iterator<Item = u8> {
-    state.chunks(ENTRY_BYTES).map(|bytes| bytes.get(MARK_AT).copied().unwrap_or_default())
+/// Returns the mark and the writer of each entry.
+fn marks(state: &[u8]) -> impl Iterator<Item = [u8; 2]> {
+    state
+        .chunks(ENTRY_BYTES)
+        .map(|bytes| [MARK_AT, WRITER_AT].map(|at| bytes.get(at).copied().unwrap_or_default()))
 }
 
 /// Returns the entries in some bytes, whichever snapshots they are from.
@@ -179,7 +204,14 @@ pub(crate) fn renamed(state: &[u8], node: impl Fn(NodeId) -> NodeId) -> Vec<u8> 
             }
         };
     }
-    entries.iter().zip(marks(state)).flat_map(|(entry, mark)| encoded(entry, mark)).collect()
+    let renamed = |writer: u8| {
+        if writer == 0 { 0 } else { u8::try_from(node(NodeId(writer.into())).0).unwrap_or(writer) }
+    };
+    entries
+        .iter()
+        .zip(marks(state))
+        .flat_map(|(entry, [mark, writer])| encoded(entry, [mark, renamed(writer)]))
+        .collect()
 }
 
 /// Decodes a command, which is a letter followed by a number.

@@ -278,7 +278,7 @@ pub const COMPACTION_WAITED: &Witness =
 pub const STORED_SNAPSHOT_UNUSED: &Witness =
     &one("a follower got the entries of a snapshot while it stored it", |server| {
         let raft = server.raft();
-        server.received.is_complete()
+        server.received.waiting().iter().any(raftlab_core::Chunk::is_last)
             && raft.incoming().is_some_and(|incoming| raft.log().contains(incoming.last))
     });
 pub const STORED_WITHOUT_LEADER: &Witness =

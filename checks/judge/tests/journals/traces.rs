@@ -8,11 +8,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use raftlab_checker::execution::{self, Execution};
 use raftlab_checker::gallery;
 use raftlab_checker::trace::Trace;
-use raftlab_core::{
-    Batch, Chunk, Command, DiskIo, Durable, Input, NodeId, ReadId, Rule, Snapshot, Time, Timer,
-};
+use raftlab_core::{Batch, Command, DiskIo, Durable, Input, NodeId, ReadId, Rule, Snapshot, Time, Timer};
 use raftlab_judge::journals::{IncarnationId, Options, When, when};
-use raftlab_model::{Bounds, Disk, Event, Fault, Group, Server, Tick, Weakening};
+use raftlab_model::{Bounds, Disk, Event, Fault, Group, Received, Server, Tick, Weakening};
 
 use super::world::{DIVERGED, VACUOUS, VERIFIED, VIOLATED, findings, grade, scratch, validate};
 use crate::recorded_driver::RecordedDriver;
@@ -32,8 +30,7 @@ struct Process {
     server: RecordedDriver,
     /// Batch that the disk is writing.
     writing: Option<Batch>,
-    /// Bytes of the snapshot that is arriving, and its last chunk while that is not synced.
-    received: (Vec<u8>, Option<Chunk>),
+    received: Received,
 }
 
 impl RecordedReplay {
@@ -42,7 +39,7 @@ impl RecordedReplay {
         let server = RecordedDriver::start(&self.dir, config, disk, DiskIo::Parallel, move || {
             clock.load(Ordering::Relaxed)
         });
-        let mut process = Process { server, writing: None, received: (Vec::new(), None) };
+        let mut process = Process { server, writing: None, received: Received::default() };
         process.carry_out(self.bounds.disk);
         self.running.insert(id, process);
     }
@@ -57,10 +54,8 @@ impl RecordedReplay {
         let process = self.running.get_mut(&id).unwrap();
         let inputs = match event {
             Event::Tick(Tick::Sync) => Vec::from_iter(process.sync()),
-            Event::Tick(Tick::Store) => Vec::from_iter(process.complete()),
-            Event::Tick(Tick::FailSnapshot) => {
-                Vec::from_iter(process.received.1.take().map(|last| last.failed()))
-            }
+            Event::Tick(Tick::Store) => Vec::from_iter(process.received.store()),
+            Event::Tick(Tick::FailSnapshot) => Vec::from_iter(process.received.fail()),
             Event::Tick(Tick::Group) => Vec::new(),
             Event::Tick(Tick::Retry) => before
                 .raft()
@@ -86,14 +81,8 @@ impl Process {
             let (output, is_atomic) = (self.server.output(), disk == Disk::Atomic);
             self.writing = output.batch.or(self.writing.take());
             let mut inputs = Vec::from_iter(is_atomic.then(|| self.sync()).flatten());
-            for chunk in output.chunks_to_store {
-                inputs.extend(self.complete());
-                self.received.0.retain(|_| chunk.offset > 0);
-                self.received.0.extend_from_slice(&chunk.data);
-                inputs.extend((!chunk.is_last()).then(|| chunk.stored()));
-                self.received.1 = Some(chunk).filter(Chunk::is_last);
-                inputs.extend(is_atomic.then(|| self.complete()).flatten());
-            }
+            self.received.add(output.chunks_to_store);
+            inputs.extend(is_atomic.then(|| self.received.store()).flatten());
             if inputs.is_empty() {
                 return;
             }
@@ -105,10 +94,6 @@ impl Process {
 
     fn sync(&mut self) -> Option<Input> {
         self.writing.take()?.write(|_| Ok::<(), ()>(())).ok()
-    }
-
-    fn complete(&mut self) -> Option<Input> {
-        self.received.1.take().map(|last| last.completed(self.received.0[..].into()))
     }
 }
 

@@ -28,7 +28,8 @@ impl ServerActor {
         } else {
             server.raft().can_compact(server.applied)
         };
-        let writes_snapshot = server.saving.is_some() || server.received.is_complete();
+        let has_chunks = !server.received.waiting().is_empty();
+        let writes_snapshot = server.saving.is_some() || has_chunks;
         // Clients and operators may ask any server, and every election timer runs out. A correct core does nothing if it
         // is not the leader, or may not start an election.
         let armed = [
@@ -40,7 +41,7 @@ impl ServerActor {
             (Tick::Quorum, runs(Timer::Quorum)),
             (Tick::Abandon, runs(Timer::Transfer)),
             (Tick::Compact, self.bounds.max_compactions > 0 && has_snapshot),
-            (Tick::Store, server.received.is_complete()),
+            (Tick::Store, has_chunks),
             (Tick::FailSnapshot, self.bounds.max_failed_snapshots > 0 && writes_snapshot),
             (Tick::Group, self.bounds.max_groups > 0 && server.group == Group::None),
             (Tick::Propose, self.bounds.max_proposals > 0),

@@ -5,8 +5,8 @@ use std::convert::Infallible;
 use std::fmt;
 
 use raftlab_core::{
-    Apply, Batch, Body, Chunk, Effects, Index, Input, Message, NodeId, Output, Payload, Raft, ReadId, Round,
-    Span, Time, Timer, Write,
+    Apply, Batch, Body, Effects, Index, Input, Message, NodeId, Output, Payload, Raft, ReadId, Round, Span,
+    Time, Timer, Write,
 };
 
 use super::{ServerActor, StepOutput};
@@ -79,7 +79,7 @@ impl<'a> Step<'a> {
                 let through = self.server.saving.take().unwrap_or(self.server.applied);
                 self.step(snapshot::take(self.server.raft(), through));
             }
-            Tick::Store => self.finish_storing(),
+            Tick::Store => self.store(),
             Tick::FailSnapshot => self.fail_snapshot(),
             Tick::Propose => self.propose(),
             Tick::Resend(place) => self.resend(place),
@@ -179,9 +179,10 @@ impl<'a> Step<'a> {
         }
     }
 
-    fn finish_storing(&mut self) {
-        if let Some(completed) = self.server.received.complete() {
-            self.step(completed);
+    /// Stores the oldest chunk that waits for the disk.
+    fn store(&mut self) {
+        if let Some(stored) = self.server.received.store() {
+            self.step(stored);
         }
     }
 
@@ -258,14 +259,16 @@ impl Step<'_> {
             // A client whose read is refused asks another server, which the model allows at any time.
             let Output { messages, batch, apply, refused: _, chunks_to_send, chunks_to_store } =
                 self.server.driver.output();
-            self.send(messages.into_iter().chain(chunks_to_send.iter().map(snapshot::read)));
+            let id = self.server.raft().id();
+            self.send(
+                messages.into_iter().chain(chunks_to_send.iter().map(|chunk| snapshot::read(id, chunk))),
+            );
             self.apply(apply);
             self.server.writing = self.server.writing.take().or(batch);
+            self.server.received.add(chunks_to_store);
             if self.actor.bounds.disk == Disk::Atomic {
                 self.sync();
-            }
-            for chunk in &chunks_to_store {
-                self.store(chunk);
+                self.store();
             }
         }
     }
@@ -293,16 +296,6 @@ impl Step<'_> {
                 Apply::Read(read) => server.answer(read),
                 Apply::TakeSnapshot(through) => server.saving = Some(through),
             }
-        }
-    }
-
-    /// Stores a chunk. The last one must be synced, which takes another event unless the disk is atomic.
-    fn store(&mut self, chunk: &Chunk) {
-        for stored in self.server.received.add(chunk).into_iter().flatten() {
-            self.step(stored);
-        }
-        if self.actor.bounds.disk == Disk::Atomic {
-            self.finish_storing();
         }
     }
 

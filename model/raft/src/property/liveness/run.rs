@@ -235,14 +235,15 @@ impl Run {
             let Host { driver, writing, received, inputs } = &mut self.hosts[at];
             let Output { messages, batch, apply, chunks_to_send, chunks_to_store, .. } = driver.output();
             let (raft, id) = (driver.raft(), driver.raft().id());
-            let sent = messages.into_iter().chain(chunks_to_send.iter().map(snapshot::read));
+            let sent =
+                messages.into_iter().chain(chunks_to_send.iter().map(|chunk| snapshot::read(id, chunk)));
             self.in_flight.extend(sent.map(|(to, message)| (id, to, message)));
             *writing = writing.take().or(batch);
             if let Some(batch) = writing.take_if(|_| !(phase.is_stalled)(id)) {
                 inputs.extend(batch.write(|_| Ok::<(), Infallible>(())));
             }
-            inputs.extend(chunks_to_store.iter().flat_map(|chunk| received.add(chunk)).flatten());
-            inputs.extend(received.complete());
+            received.add(chunks_to_store);
+            inputs.extend(std::iter::from_fn(|| received.store()));
             inputs.extend(apply.into_iter().filter_map(|apply| match apply {
                 Apply::TakeSnapshot(through) => Some(snapshot::take(raft, through)),
                 _ => None,

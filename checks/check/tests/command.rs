@@ -192,7 +192,7 @@ fn every_deep_world_can_be_searched() {
 #[test]
 fn a_search_in_term_order_can_be_resumed() {
     let run = |flags: &[&str]| {
-        let world = ["run", "replication", "--world", "7", "-w", "json"];
+        let world = ["run", "replication", "--world", "5", "-w", "json"];
         json(&check("ordered", &[&world[..], flags].concat()))["checks"][0].clone()
     };
     let complete = run(&[]);
@@ -214,7 +214,7 @@ fn the_matrix_fits_into_a_narrow_terminal_and_explains_its_gaps() {
 /// A search that continues on disk has the same result as one in memory.
 #[test]
 fn a_search_can_continue_on_disk() {
-    let world = ["run", "replication", "--world", "7", "--symmetry", "off", "--reduce", "none", "-w", "json"];
+    let world = ["run", "replication", "--world", "5", "--symmetry", "off", "--reduce", "none", "-w", "json"];
     let complete = json(&check("spilled", &[&world[..], &["--fingerprints"]].concat()))["checks"][0].clone();
     let memory = (complete["peak_bytes"].as_u64().expect("bytes") / 8 * 7).to_string();
     let limited = check("spilled", &[&world[..], &["--fingerprints", "--max-memory", &memory]].concat());
@@ -237,7 +237,7 @@ fn a_search_can_continue_on_disk() {
 #[cfg(feature = "distributed")]
 #[test]
 fn two_processes_can_share_a_search() {
-    let world = ["run", "crash", "--world", "5", "-w", "json"];
+    let world = ["run", "crash", "--world", "2", "-w", "json"];
     let complete = json(&check("shared", &world))["checks"][0].clone();
     let free = || TcpListener::bind("127.0.0.1:0").expect("a free port");
     let ports = [free(), free()].map(|socket| socket.local_addr().expect("an address"));

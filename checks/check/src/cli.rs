@@ -242,8 +242,11 @@ type Choices<T> = &'static [(&'static str, T, &'static str)];
 
 const SWITCH: Choices<bool> = &[("on", true, "On"), ("off", false, "Off")];
 
-const TIERS: Choices<Tier> =
-    &[("quick", Tier::Quick, "Seconds for each world"), ("deep", Tier::Deep, "Minutes for each world")];
+const TIERS: Choices<Tier> = &[
+    ("quick", Tier::Quick, "Two minutes for all checks, on two cores"),
+    ("deep", Tier::Deep, "Twenty minutes for all checks, and 4 GiB"),
+    ("long", Tier::Long, "Worlds that do not fit into that; some fill all memory"),
+];
 
 /// Returns a parser for a flag with few values.
 fn one_of<T: Copy + Send + Sync>(choices: Choices<T>) -> impl TypedValueParser<Value = T> {

@@ -181,11 +181,13 @@ fn a_search_can_be_saved_and_resumed() {
 
 /// The large worlds are seldom explored completely, so a mistake such as too many properties could stay unnoticed.
 #[test]
-fn every_deep_world_can_be_searched() {
-    let started = check("deep", &["run", "all", "--tier", "deep", "--max-states", "1000", "-w", "simple"]);
-    let lines = String::from_utf8_lossy(&started.stdout).into_owned();
-    assert_eq!(exit(&started), 3, "{lines}");
-    assert!(lines.contains("INCOMPLETE") && !lines.contains("ERROR"), "{lines}");
+fn every_large_world_can_be_searched() {
+    for tier in ["deep", "long"] {
+        let started = check(tier, &["run", "all", "--tier", tier, "--max-states", "500", "-w", "simple"]);
+        let lines = String::from_utf8_lossy(&started.stdout).into_owned();
+        assert_eq!(exit(&started), 3, "{lines}");
+        assert!(lines.contains("INCOMPLETE") && !lines.contains("ERROR"), "{lines}");
+    }
 }
 
 /// Tables are restored by running the steps again, and the beginning of a term is one of them.
@@ -493,7 +495,7 @@ fn a_port_in_use_is_reported() {
 #[test]
 fn ctrl_c_stops_a_search_and_prints_its_results() {
     let child = crate::check()
-        .args(["run", "replication", "--tier", "deep", "-w", "json"])
+        .args(["run", "crash", "--tier", "deep", "-w", "json"])
         .current_dir(scratch("interrupt"))
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())

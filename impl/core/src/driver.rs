@@ -41,7 +41,7 @@ pub(crate) use self::timers::Timers;
 pub use self::timers::{Timing, TimingError};
 use crate::config::Config;
 use crate::durable::{Durable, Write};
-use crate::effects::{Answer, Effects, Input, Outbox, Timer};
+use crate::effects::{Answer, Effects, Input, Outbox};
 use crate::raft::Raft;
 use crate::rule;
 use crate::types::{Index, Time};
@@ -218,16 +218,6 @@ impl Driver {
     /// Returns the core.
     pub fn raft(&self) -> &Raft {
         &self.raft
-    }
-
-    /// Returns the timer that is most overdue at the time `now`, if any. Pass it back as [`Input::Timeout`].
-    pub fn due(&self, now: Time) -> Option<Timer> {
-        self.timers.as_ref()?.next().filter(|(due, _)| *due <= now).map(|(_, timer)| timer)
-    }
-
-    /// Returns the time at which the next timer is due.
-    pub fn next_due(&self) -> Option<Time> {
-        self.timers.as_ref()?.next().map(|(due, _)| due)
     }
 
     /// Returns whether the host should pass in anything but the confirmation of a batch. With [`DiskIo::Inline`] it

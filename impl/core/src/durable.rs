@@ -79,6 +79,13 @@ pub struct Persisted {
     pub(crate) log: Option<LogId>,
 }
 
+impl Persisted {
+    /// Returns the last entry that was written, if there was one.
+    pub fn last_entry(self) -> Option<LogId> {
+        self.log
+    }
+}
+
 impl Durable {
     /// Changes this state as one record says.
     ///

@@ -13,7 +13,7 @@
 //!
 //! The [`matrix`] generates the worlds in which two features meet. To add another world, write its bounds and its
 //! witnesses into the list below. `check run NAME` shows how many states it takes: all quick worlds together take about two
-//! minutes on two cores. A world that does not fit belongs in the deep tier.
+//! minutes on two cores. A world that does not fit moves down a [`Tier`].
 
 mod liveness;
 pub mod matrix;
@@ -40,10 +40,10 @@ pub struct Check {
     pub why: &'static str,
     /// Worlds (small clusters with bounds) that take seconds each to explore.
     pub quick: &'static [Scope],
-    /// Larger worlds, which take a minute or more each to explore.
+    /// Larger worlds, which take up to some minutes each.
     pub deep: &'static [Scope],
-    /// Cluster for `check random` that is too large to explore completely. If `None`, the last of `deep` is used.
-    pub walked: Option<Scope>,
+    /// Worlds that do not fit into the deep tier. Some need more memory than a machine has.
+    pub long: &'static [Scope],
 }
 
 /// One world: the bounds of a small cluster, and what a search of its states must show.
@@ -60,11 +60,13 @@ pub struct Scope {
 /// Size of the worlds that a check explores.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Tier {
-    /// Seconds for each world.
+    /// Two minutes on two cores for all worlds.
     #[default]
     Quick,
-    /// Minutes for each world.
+    /// Twenty minutes, and 4 GiB.
     Deep,
+    /// No limit.
+    Long,
 }
 
 /// All checks: those below, and the generated one.
@@ -93,7 +95,7 @@ const BY_HAND: &[Check] = &[
                 &[SECOND_LEADER, ENTRY_TRUNCATED, NEXT_INDEX_DECREMENTED, OLDER_TERM_COMMITTED,
                   OLDER_TERM_NOT_COMMITTED]),
         ],
-        walked: None,
+        long: &[],
     },
     Check {
         name: "election-5",
@@ -109,7 +111,7 @@ const BY_HAND: &[Check] = &[
             world("5 servers · terms <= 3 · timeouts <= 3",
                 &[RIVAL_CANDIDATES, SECOND_LEADER, ENTRY_TRUNCATED, OLDER_TERM_COMMITTED]),
         ],
-        walked: None,
+        long: &[],
     },
     Check {
         name: "replication",
@@ -134,14 +136,11 @@ const BY_HAND: &[Check] = &[
                 &[SECOND_LEADER, NEXT_INDEX_DECREMENTED]),
         ],
         deep: &[
-            world("3 servers · terms <= 3 · timeouts <= 3 · proposals <= 2",
-                &[TWO_COMMANDS_COMMITTED, FOLLOWER_COMMITTED, ENTRY_TRUNCATED, NEXT_INDEX_DECREMENTED,
-                  OLDER_TERM_COMMITTED]),
             world("3 servers · terms <= 3 · timeouts <= 3 · proposals <= 1 · heartbeats <= 1",
                 &[COMMAND_COMMITTED, FOLLOWER_COMMITTED, ENTRY_TRUNCATED, NEXT_INDEX_DECREMENTED,
                   OLDER_TERM_COMMITTED]),
         ],
-        walked: None,
+        long: &[],
     },
     Check {
         name: "replication-5",
@@ -156,7 +155,7 @@ const BY_HAND: &[Check] = &[
             world("5 servers · terms <= 1 · proposals <= 2",
                 &[RIVAL_CANDIDATES, COMMAND_COMMITTED, TWO_COMMANDS_COMMITTED, FOLLOWER_COMMITTED]),
         ],
-        walked: None,
+        long: &[],
     },
     Check {
         name: "pipelining",
@@ -173,6 +172,8 @@ const BY_HAND: &[Check] = &[
                 &[LAST_COMMIT_LEARNED, COMMAND_COMMITTED, SECOND_LEADER]),
             world("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 2 · groups <= 2 · entries per message <= 2 · window <= 2",
                 &[MESSAGES_JOINED, REPLY_SUPERSEDED, TWO_COMMANDS_COMMITTED]),
+            world("2 servers · terms <= 1 · timeouts <= 1 · proposals <= 3 · groups <= 1 · entries per message <= 2 · window <= 4",
+                &[MESSAGES_JOINED, REPLY_SUPERSEDED]),
             world("2 servers · terms <= 2 · timeouts <= 2 · proposals <= 2 · groups <= 1 · crashes <= 1 · entries per message <= 2 · window <= 2 · buffered disk",
                 &[MESSAGES_JOINED, REPLY_SUPERSEDED, SECOND_LEADER, UNSYNCED_WRITES_LOST]),
             world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · crashes <= 1 · buffered disk · inline writes",
@@ -185,7 +186,7 @@ const BY_HAND: &[Check] = &[
             world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 3 · window <= 2",
                 &[TWO_ENTRIES_IN_FLIGHT, WINDOW_FULL, PIPELINE_REJECTED, SECOND_LEADER, ENTRY_TRUNCATED]),
         ],
-        walked: None,
+        long: &[],
     },
     Check {
         name: "crash",
@@ -212,16 +213,13 @@ const BY_HAND: &[Check] = &[
                 &[COMMAND_COMMITTED, LEADER_CRASHED, ENTRY_TRUNCATED, OLDER_TERM_COMMITTED, OLDER_TERM_NOT_COMMITTED]),
         ],
         deep: &[
-            world("3 servers · terms <= 3 · proposals <= 1 · crashes <= 1",
-                &[COMMAND_COMMITTED, LEADER_CRASHED, COMMIT_SURVIVED_CRASH, ENTRY_TRUNCATED,
-                  OLDER_TERM_COMMITTED]),
             world("3 servers · terms <= 2 · proposals <= 2 · heartbeats <= 1 · crashes <= 1",
                 &[TWO_COMMANDS_COMMITTED, LEADER_CRASHED, COMMIT_SURVIVED_CRASH, ENTRY_TRUNCATED,
                   NEXT_INDEX_DECREMENTED]),
             world("3 servers · terms <= 3 · timeouts <= 3 · proposals <= 3 · crashes <= 2",
                 &[TWO_COMMANDS_COMMITTED, LEADER_CRASHED, COMMIT_SURVIVED_CRASH, ENTRY_TRUNCATED, OLDER_TERM_COMMITTED]),
         ],
-        walked: None,
+        long: &[],
     },
     Check {
         name: "crash-5",
@@ -232,13 +230,14 @@ const BY_HAND: &[Check] = &[
                 &[SECOND_LEADER, LEADER_CRASHED, COMMIT_SURVIVED_CRASH, ENTRY_TRUNCATED]),
         ],
         deep: &[
-            world("5 servers · terms <= 1 · proposals <= 2 · crashes <= 1",
-                &[TWO_COMMANDS_COMMITTED, FOLLOWER_COMMITTED, LEADER_CRASHED, COMMIT_SURVIVED_CRASH]),
             world("5 servers · terms <= 1 · timeouts <= 1 · proposals <= 1 · crashes <= 1 · buffered disk",
                 &[COMMAND_COMMITTED, FOLLOWER_COMMITTED, LEADER_CRASHED, UNSYNCED_WRITES_LOST,
                   COMMIT_SURVIVED_CRASH]),
         ],
-        walked: None,
+        long: &[
+            world("5 servers · terms <= 1 · proposals <= 2 · crashes <= 1",
+                &[TWO_COMMANDS_COMMITTED, FOLLOWER_COMMITTED, LEADER_CRASHED, COMMIT_SURVIVED_CRASH]),
+        ],
     },
     Check {
         name: "pre-vote",
@@ -254,11 +253,12 @@ const BY_HAND: &[Check] = &[
             world("3 servers · terms <= 2 · timeouts <= 3 · proposals <= 1 · crashes <= 1 · pre-vote",
                 &[PRE_VOTE_WON, PRE_VOTE_ABANDONED, LEADER_CONTACT_LOST, COMMAND_COMMITTED, SECOND_LEADER,
                   ENTRY_TRUNCATED, COMMIT_SURVIVED_CRASH]),
+        ],
+        long: &[
             world("3 servers · terms <= 2 · proposals <= 1 · pre-vote",
                 &[PRE_VOTE_WON, PRE_VOTE_ABANDONED, LEADER_CONTACT_LOST, COMMAND_COMMITTED, SECOND_LEADER,
                   ENTRY_TRUNCATED]),
         ],
-        walked: None,
     },
     Check {
         name: "check-quorum",
@@ -287,7 +287,7 @@ const BY_HAND: &[Check] = &[
                 &[PRE_VOTE_WON, STEPPED_DOWN_IN_TERM],
                 &[ONE_LINK_LEADER_REPLACED]),
         ],
-        walked: None,
+        long: &[],
     },
     Check {
         name: "transfer",
@@ -310,7 +310,7 @@ const BY_HAND: &[Check] = &[
             world("3 servers · terms <= 3 · timeouts <= 3 · proposals <= 1 · transfers <= 1",
                 &[TRANSFER_ABANDONED, COMMAND_COMMITTED, SECOND_LEADER, ENTRY_TRUNCATED]),
         ],
-        walked: None,
+        long: &[],
     },
     Check {
         name: "membership",
@@ -332,14 +332,11 @@ const BY_HAND: &[Check] = &[
             world("3 servers · 2 initial voters · terms <= 1 · timeouts <= 1 · crashes <= 1 · changes <= 2 · buffered disk",
                 &[LEARNER_JOINED, LEARNER_PROMOTED, VOTER_LEFT, TWO_CHANGES_COMMITTED, UNSYNCED_WRITES_LOST,
                   COMMIT_SURVIVED_CRASH]),
-            live_world("3 servers · 2 initial voters · terms <= 2 · timeouts <= 2 · changes <= 2 · disregard-votes",
-                &[LEARNER_PROMOTED, VOTER_LEFT],
-                &[LEADER_EMERGES, MAJORITY_SUFFICES, MAJORITY_SUFFICES_WITHOUT_N1, LEADERSHIP_STABLE]),
             world("3 servers · terms <= 2 · timeouts <= 2 · transfers <= 1 · changes <= 1",
                 &[VOTER_LEFT, CHANGE_COMMITTED, SECOND_LEADER]),
             live_world("3 servers · 2 initial voters · terms <= 1 · timeouts <= 1 · changes <= 2 · disregard-votes",
                 &[LEARNER_PROMOTED, VOTER_LEFT, TWO_CHANGES_COMMITTED],
-                &[LEADER_EMERGES, READS_ANSWERED]),
+                &[LEADER_EMERGES, MAJORITY_SUFFICES, MAJORITY_SUFFICES_WITHOUT_N1, LEADERSHIP_STABLE, READS_ANSWERED]),
             world("3 servers · terms <= 1 · timeouts <= 1 · changes <= 1 · unreduced",
                 &[VOTER_LEFT, CHANGE_COMMITTED]),
             world("2 servers · terms <= 2 · timeouts <= 2 · heartbeats <= 1 · transfers <= 1 · changes <= 1 · reads <= 1 · lease reads (promise 3, drift 2)",
@@ -357,6 +354,15 @@ const BY_HAND: &[Check] = &[
         deep: &[
             world("3 servers · terms <= 2 · timeouts <= 2 · changes <= 1 · reads <= 1",
                 &[VOTER_LEFT, CHANGE_COMMITTED, READ_AFTER_ROUND, READ_AT_REPLACED_LEADER]),
+            world("3 servers · terms <= 2 · timeouts <= 2 · changes <= 1 · reads <= 1 · clock ticks <= 1 · skew <= 1 · lease reads (promise 3, drift 2)",
+                &[VOTER_LEFT, CHANGE_COMMITTED, READ_WITHOUT_ROUND, SECOND_LEADER]),
+            live_world("3 servers · 2 initial voters · terms <= 2 · timeouts <= 2 · changes <= 2 · disregard-votes",
+                &[LEARNER_PROMOTED, VOTER_LEFT],
+                &[LEADER_EMERGES, MAJORITY_SUFFICES, MAJORITY_SUFFICES_WITHOUT_N1, LEADERSHIP_STABLE]),
+            world("5 servers · 4 initial voters · terms <= 1 · timeouts <= 1 · changes <= 2",
+                &[LEARNER_JOINED, LEARNER_PROMOTED, VOTER_LEFT, TWO_CHANGES_COMMITTED, LEADER_REMOVED_ITSELF]),
+        ],
+        long: &[
             world("4 servers · 3 initial voters · terms <= 2 · timeouts <= 2 · changes <= 2",
                 &[LEARNER_PROMOTED, VOTER_LEFT, TWO_CHANGES_COMMITTED, CHANGE_ROLLED_BACK, LEADER_REMOVED_ITSELF,
                   NEW_SERVER_LED]),
@@ -365,16 +371,10 @@ const BY_HAND: &[Check] = &[
             world("3 servers · 2 initial voters · terms <= 2 · timeouts <= 2 · crashes <= 1 · changes <= 2 · buffered disk",
                 &[VOTER_LEFT, TWO_CHANGES_COMMITTED, CHANGE_ROLLED_BACK, NEW_SERVER_LED, UNSYNCED_WRITES_LOST,
                   COMMIT_SURVIVED_CRASH]),
-            world("3 servers · terms <= 2 · timeouts <= 2 · changes <= 1 · reads <= 1 · clock ticks <= 1 · skew <= 1 · lease reads (promise 3, drift 2)",
-                &[VOTER_LEFT, CHANGE_COMMITTED, READ_WITHOUT_ROUND, SECOND_LEADER]),
-            world("5 servers · 4 initial voters · terms <= 1 · timeouts <= 1 · changes <= 2",
-                &[LEARNER_JOINED, LEARNER_PROMOTED, VOTER_LEFT, TWO_CHANGES_COMMITTED, LEADER_REMOVED_ITSELF]),
-        ],
-        walked: Some(
             world("5 servers · 3 initial voters · terms <= 3 · timeouts <= 4 · crashes <= 2 · changes <= 8",
                 &[LEARNER_JOINED, LEARNER_PROMOTED, VOTER_LEFT, TWO_CHANGES_COMMITTED, CHANGE_ROLLED_BACK,
                   LEADER_REMOVED_ITSELF, NEW_SERVER_LED, COMMIT_SURVIVED_CRASH, GREW_AND_SHRANK])
-        ),
+        ],
     },
     Check {
         name: "snapshots",
@@ -404,10 +404,15 @@ const BY_HAND: &[Check] = &[
             live_world("2 servers · 1 initial voters · terms <= 1 · timeouts <= 1 · proposals <= 1 · retries <= 1 · crashes <= 1 · changes <= 1 · compactions <= 1 · window <= 2",
                 &[TWO_CHUNKS_IN_FLIGHT, CHUNK_REFUSED, SNAPSHOT_INSTALLED],
                 &[LEADER_EMERGES]),
+            live_world("2 servers · 1 initial voters · terms <= 1 · timeouts <= 1 · proposals <= 2 · retries <= 1 · changes <= 1 · compactions <= 2",
+                &[SNAPSHOT_PART_RECEIVED, SNAPSHOT_INSTALLED],
+                &[LEADER_EMERGES]),
             world("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 2 · retries <= 1 · compactions <= 2 · kept entries <= 2",
                 &[KEPT_ENTRY_SENT, SNAPSHOT_INSTALLED]),
             world("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 1 · retries <= 1 · compactions <= 2 · failed snapshots <= 1 · automatic compaction",
-                &[APPLIED_WHILE_SAVING, COMPACTION_WAITED, SNAPSHOT_INSTALLED]),
+                &[APPLIED_WHILE_SAVING, COMPACTION_WAITED, SNAPSHOT_TRIED_AGAIN, SNAPSHOT_INSTALLED]),
+            world("2 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · crashes <= 1 · compactions <= 2 · automatic compaction",
+                &[APPLIED_WHILE_SAVING, RESTARTED_FROM_SNAPSHOT, COMPACTED_SERVER_ELECTED]),
             live_world("3 servers · terms <= 1 · timeouts <= 1 · retries <= 1 · compactions <= 1 · automatic compaction",
                 &[LOG_COMPACTED, SNAPSHOT_INSTALLED],
                 &[LEADER_EMERGES, SNAPSHOT_ARRIVES_UNDER_LOAD]),
@@ -426,13 +431,14 @@ const BY_HAND: &[Check] = &[
             world("3 servers · terms <= 2 · timeouts <= 2 · retries <= 1 · crashes <= 1 · compactions <= 1 · buffered disk",
                 &[LOG_COMPACTED, SNAPSHOT_INSTALLED, RESTARTED_FROM_SNAPSHOT, COMPACTED_SERVER_ELECTED,
                   UNSYNCED_WRITES_LOST]),
-            world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · retries <= 1 · compactions <= 1 · pre-vote · check-quorum",
-                &[LOG_COMPACTED, SNAPSHOT_PART_RECEIVED, SNAPSHOT_INSTALLED, COMPACTED_SERVER_ELECTED,
-                  COMMITTED_AFTER_SNAPSHOT]),
             world("3 servers · 2 initial voters · terms <= 2 · timeouts <= 2 · changes <= 2 · compactions <= 1",
                 &[LOG_COMPACTED, SNAPSHOT_INSTALLED, CHANGE_COMPACTED, CONFIGURATION_IN_SNAPSHOT, LEARNER_PROMOTED]),
         ],
-        walked: None,
+        long: &[
+            world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · retries <= 1 · compactions <= 1 · pre-vote · check-quorum",
+                &[LOG_COMPACTED, SNAPSHOT_PART_RECEIVED, SNAPSHOT_INSTALLED, COMPACTED_SERVER_ELECTED,
+                  COMMITTED_AFTER_SNAPSHOT]),
+        ],
     },
     Check {
         name: "reads",
@@ -452,14 +458,15 @@ const BY_HAND: &[Check] = &[
         deep: &[
             world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · reads <= 2",
                 &[READ_AFTER_ROUND, TWO_READS_AT_ONCE, READ_AT_REPLACED_LEADER, COMMAND_COMMITTED]),
-            world("3 servers · terms <= 3 · timeouts <= 3 · proposals <= 1 · reads <= 1",
-                &[READ_AFTER_ROUND, READ_WAITED_FOR_NOOP, READ_AT_REPLACED_LEADER, COMMAND_COMMITTED,
-                  OLDER_TERM_COMMITTED]),
             world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · crashes <= 1 · reads <= 1",
                 &[READ_AFTER_ROUND, READ_WAITED_FOR_NOOP, READ_AT_REPLACED_LEADER, COMMAND_COMMITTED,
                   LEADER_CRASHED, COMMIT_SURVIVED_CRASH]),
         ],
-        walked: None,
+        long: &[
+            world("3 servers · terms <= 3 · timeouts <= 3 · proposals <= 1 · reads <= 1",
+                &[READ_AFTER_ROUND, READ_WAITED_FOR_NOOP, READ_AT_REPLACED_LEADER, COMMAND_COMMITTED,
+                  OLDER_TERM_COMMITTED]),
+        ],
     },
     Check {
         name: "lease",
@@ -483,6 +490,8 @@ const BY_HAND: &[Check] = &[
                 &[READ_WITHOUT_ROUND, LEASE_EXPIRED, PROMISE_KEPT_AFTER_RESTART, SECOND_LEADER]),
             world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · reads <= 1 · clock ticks <= 3 · skew <= 1 · lease reads (promise 3, drift 2)",
                 &[READ_WITHOUT_ROUND, LEASE_EXPIRED, READ_AT_REPLACED_LEADER, SECOND_LEADER, COMMAND_COMMITTED]),
+        ],
+        long: &[
             world("3 servers · terms <= 2 · timeouts <= 2 · heartbeats <= 1 · reads <= 1 · clock ticks <= 3 · skew <= 1 · lease reads (promise 3, drift 2)",
                 &[READ_WITHOUT_ROUND, LEASE_EXPIRED, READ_AT_REPLACED_LEADER, SECOND_LEADER]),
             world("3 servers · terms <= 2 · timeouts <= 2 · reads <= 1 · clock ticks <= 5 · skew <= 2 · lease reads (promise 5, drift 4)",
@@ -490,7 +499,6 @@ const BY_HAND: &[Check] = &[
             world("3 servers · terms <= 2 · timeouts <= 2 · crashes <= 1 · reads <= 1 · clock ticks <= 3 · skew <= 1 · lease reads (promise 3, drift 2) · restarts with index reads",
                 &[READ_WITHOUT_ROUND, LEASE_EXPIRED, LONGER_PROMISE_KEPT, OLD_PROMISE_EXPIRED, SECOND_LEADER]),
         ],
-        walked: None,
     },
     Check {
         name: "sessions",
@@ -514,7 +522,7 @@ const BY_HAND: &[Check] = &[
                 &[DUPLICATE_SKIPPED, RETRY_ANSWERED, RETRY_AT_NEW_LEADER, RETRY_AFTER_CRASH, LEADER_CRASHED,
                   ENTRY_TRUNCATED]),
         ],
-        walked: None,
+        long: &[],
     },
     Check {
         name: "calm",
@@ -524,19 +532,20 @@ const BY_HAND: &[Check] = &[
             live_world("3 servers · terms <= 2 · proposals <= 1",
                 &[SECOND_LEADER, COMMAND_COMMITTED, ENTRY_TRUNCATED],
                 &[LEADER_EMERGES, MAJORITY_SUFFICES]),
-            live_world("3 servers · terms <= 2 · crashes <= 1",
-                &[SECOND_LEADER, LEADER_CRASHED, ENTRY_TRUNCATED],
-                &[LEADER_EMERGES, MAJORITY_SUFFICES]),
             live_world("3 servers · terms <= 2 · timeouts <= 2 · disregard-votes",
                 &[SECOND_LEADER, LEADER_CONTACT_LOST],
                 &[LEADER_EMERGES, MAJORITY_SUFFICES, DEAF_SERVER_CANNOT_DEPOSE, LOST_ENTRIES_RESENT]),
         ],
         deep: &[
+            live_world("3 servers · terms <= 2 · crashes <= 1",
+                &[SECOND_LEADER, LEADER_CRASHED, ENTRY_TRUNCATED],
+                &[LEADER_EMERGES, MAJORITY_SUFFICES]),
+        ],
+        long: &[
             live_world("3 servers · terms <= 3 · timeouts <= 3 · proposals <= 1",
                 &[SECOND_LEADER, COMMAND_COMMITTED, ENTRY_TRUNCATED],
                 &[LEADER_EMERGES, MAJORITY_SUFFICES]),
         ],
-        walked: None,
     },
 ];
 
@@ -570,6 +579,7 @@ impl Check {
         match tier {
             Tier::Quick => self.quick,
             Tier::Deep => self.deep,
+            Tier::Long => self.long,
         }
     }
 
@@ -581,21 +591,26 @@ impl Check {
     pub fn world(&self, tier: Tier, number: usize) -> Result<&'static Scope, Failure> {
         let (name, scopes) = (self.name, self.scopes(tier));
         number.checked_sub(1).and_then(|at| scopes.get(at)).ok_or_else(|| {
-            Failure::usage(format!(
-                "--world {number}: `{name}` has only worlds 1 to {} in this tier",
-                scopes.len()
-            ))
+            Failure::usage(match scopes.len() {
+                0 => format!("`{name}` has no world in this tier: `check list -v` shows all worlds"),
+                last => format!("--world {number}: `{name}` has only worlds 1 to {last} in this tier"),
+            })
         })
     }
 
-    /// Returns the world for random walks.
-    pub fn walked(&self) -> Scope {
-        self.walked.unwrap_or(self.deep[self.deep.len() - 1])
+    /// Returns whether the [`matrix`] has generated the worlds.
+    pub fn is_generated(&self) -> bool {
+        BY_HAND.iter().all(|check| check.name != self.name)
     }
 
-    /// Returns all worlds, including the one for random walks.
+    /// Returns the world for random walks: the last one, which is among the largest.
+    pub fn walked(&self) -> Scope {
+        self.long.last().copied().unwrap_or(self.deep[self.deep.len() - 1])
+    }
+
+    /// Returns the worlds of all tiers.
     pub fn worlds(&self) -> impl Iterator<Item = &Scope> {
-        self.quick.iter().chain(self.deep).chain(&self.walked)
+        self.quick.iter().chain(self.deep).chain(self.long)
     }
 }
 

@@ -18,8 +18,6 @@ use crate::share::{Share, long_test};
 /// Maximum number of states without any reduction. Larger worlds are skipped.
 const STATES_MAX: u64 = 200_000;
 
-const REPLIES: Reductions = Reductions { replies_at_once: true, term_order: false };
-
 /// The servers of each state that a search has reached. A witness cannot capture, so this is shared.
 static REACHED: LazyLock<Mutex<HashSet<Vec<Server>>>> = LazyLock::new(Mutex::default);
 
@@ -73,7 +71,7 @@ fn replies_at_once_reach_the_same_servers(share: Share) {
     let mut compared = 0;
     for setup in share.of_many(setups()).filter(is_small) {
         let (full, expected) = reached(&setup, Reductions::default());
-        let (reduced, servers) = reached(&setup, REPLIES);
+        let (reduced, servers) = reached(&setup, Reductions::REPLIES);
         assert_eq!(verdicts(&reduced), verdicts(&full), "{}", setup.bounds);
         assert!(servers == expected, "{}", setup.bounds);
         compared += usize::from(reduced.report.progress.states < full.report.progress.states);
@@ -156,7 +154,7 @@ fn a_broken_premise_leads_to_the_search_without_term_order() {
     );
     let plan = Plan { reductions: Reductions::ALL, ..Plan::default() };
     let result = search("", Setup { remove_dead: true, ..setup }, &plan, &|_| ()).expect("a search");
-    assert_eq!((result.report.reductions, result.setup.remove_dead), (REPLIES, false));
+    assert_eq!((result.report.reductions, result.setup.remove_dead), (Reductions::REPLIES, false));
 }
 
 #[test]
@@ -169,4 +167,15 @@ fn a_reduced_search_reports_the_shortest_counterexample_if_that_is_cheap() {
         (violation.execution.steps.len(), violation.shortest)
     });
     assert_eq!(reduced, full);
+}
+
+#[test]
+fn the_premises_are_checked_on_a_sample_or_in_every_case() {
+    let setup =
+        Setup::new("3 servers · terms <= 3 · timeouts <= 3 · proposals <= 1".parse().expect("bounds"));
+    let [(sampled, all), audited] = [false, true].map(|all_premises| {
+        let plan = Plan { reductions: Reductions { all_premises, ..Reductions::ALL }, ..Plan::default() };
+        search("", setup.clone(), &plan, &|_| ()).expect("a search").report.premise_pairs
+    });
+    assert!(sampled < all && audited.0 >= all && audited.0 == audited.1, "{sampled} of {all}, {audited:?}");
 }

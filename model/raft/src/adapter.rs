@@ -6,6 +6,7 @@
 //! |---|---|
 //! | `adapter/armed.rs` | the events that can happen to a server |
 //! | `adapter/host.rs` | the host around the core's `Driver`: disk, network and state machine |
+//! | `adapter/mail.rs` | what the driver may do to messages |
 //! | `adapter/faults.rs` | crashes, restarts and other faults |
 //! | `adapter/actor.rs` | the conversion to stateright's types |
 
@@ -13,6 +14,7 @@ mod actor;
 mod armed;
 mod faults;
 mod host;
+mod mail;
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;

@@ -224,14 +224,17 @@ impl Bounds {
     /// Returns the limits of the core, which counts bytes.
     fn limits(&self) -> Limits {
         let bytes = |entries: usize| entries as u64 * Entry::OVERHEAD_BYTES;
+        // A command of the model has two bytes.
+        let of_commands = |entries: u64| entries * (Entry::OVERHEAD_BYTES + 2);
+        // The core has two limits for a message. If no entry is larger than a command, either has the same effect.
+        let counts_bytes = self.max_entries > 1 && self.max_config_changes + self.max_resends == 0;
         Limits {
-            message_entries: self.max_entries,
-            message_bytes: u64::MAX,
+            message_entries: if counts_bytes { usize::MAX } else { self.max_entries },
+            message_bytes: if counts_bytes { of_commands(self.max_entries as u64) } else { u64::MAX },
             chunk_bytes: bytes(self.max_chunk),
             window_bytes_min: bytes(self.min_window.unwrap_or(self.max_window)),
             window_bytes_max: bytes(self.max_window),
-            // A command of the model has two bytes.
-            kept_bytes: u64::from(self.max_kept) * (Entry::OVERHEAD_BYTES + 2),
+            kept_bytes: of_commands(self.max_kept.into()),
         }
     }
 

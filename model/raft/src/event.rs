@@ -47,7 +47,7 @@ pub enum Tick {
     Compact,
     /// The disk stores the oldest chunk that waits. With the last one, the snapshot is durable.
     Store,
-    /// The server cannot write the snapshot that it has received, or that it is taking.
+    /// The server cannot store the oldest chunk that waits, or else the snapshot that it is taking.
     FailSnapshot,
     /// A client proposes a command.
     Propose,

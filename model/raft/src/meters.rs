@@ -39,7 +39,7 @@ listed! {
         Change = "change",
         /// A server takes a snapshot and compacts its log.
         Compact = "compact",
-        /// A received snapshot becomes durable.
+        /// A received chunk is stored.
         Store = "store",
         /// A snapshot cannot be written.
         FailSnapshot = "fail-snapshot",

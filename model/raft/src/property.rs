@@ -177,13 +177,13 @@ pub const PROPERTIES: &[Property] = &[
     Property {
         name: "acknowledgements are current",
         section: "§5.3, Figure 2",
-        statement: "a leader raises matchIndex only to what a reply from its own term acknowledges, and ignores outdated replies",
+        statement: "a leader raises matchIndex to exactly what a reply from its own term acknowledges, and ignores outdated replies",
         check: Check::Core(interface::acknowledgements_are_current),
     },
     Property {
         name: "replies are true",
         section: "§5.3, Figure 2",
-        statement: "a server answers requests, acknowledges only entries that it has, keeps its promises, and ignores impossible messages",
+        statement: "a server answers requests, acknowledges only entries that it has, keeps its promises, and ignores impossible or late inputs",
         check: Check::Core(interface::replies_are_true),
     },
     Property {

@@ -103,7 +103,7 @@ pub const LAST_COMMIT_LEARNED: &Witness = &one("a follower committed the last en
         && raft.log().last().term == raft.term()
         && raft.commit() == raft.log().last().index
 });
-pub const MESSAGES_JOINED: &Witness = &step("two AppendEntries left as one", joined);
+pub const MESSAGES_JOINED: &Witness = &step("two AppendEntries could leave as one", joined);
 pub const REPLY_SUPERSEDED: &Witness = &step("one reply acknowledged two AppendEntries", |was, is| {
     let is_same_term = was.raft().term() == is.raft().term() && was.disk.log != *was.raft().log();
     was.group == Group::Started && !is.raft().is_leader() && is_same_term && grew(was, is) > 0
@@ -275,6 +275,10 @@ pub const COMPACTION_WAITED: &Witness =
     &step("a snapshot waited until a follower had caught up", |was, is| {
         was.saving.is_none() && is.saving.is_some() && is.applied == was.applied && is.raft().is_leader()
     });
+pub const SNAPSHOT_TRIED_AGAIN: &Witness = &step("a snapshot was begun again after a failure", |was, is| {
+    // The first attempt begins with the first applied entry.
+    was.applied.0 > 0 && was.saving.is_none() && is.saving.is_some() && is.raft().snapshot().is_none()
+});
 pub const STORED_SNAPSHOT_UNUSED: &Witness =
     &one("a follower got the entries of a snapshot while it stored it", |server| {
         let raft = server.raft();
@@ -327,7 +331,7 @@ pub const WITNESSES: &[&Witness] = &[
     TWO_ENTRIES_IN_FLIGHT, WINDOW_FULL, PIPELINE_REJECTED, WINDOW_GREW, WINDOW_HALVED, LAST_COMMIT_LEARNED,
     MESSAGES_JOINED, REPLY_SUPERSEDED, LEADER_WROTE_INLINE, TRANSFER_REPLACED, REMOVAL_TOLD,
     TWO_CHUNKS_IN_FLIGHT, CHUNK_REFUSED, KEPT_ENTRY_SENT, APPLIED_WHILE_SAVING, COMPACTION_WAITED,
-    STORED_SNAPSHOT_UNUSED, STORED_WITHOUT_LEADER, APPLIED_ENTRY_SKIPPED,
+    SNAPSHOT_TRIED_AGAIN, STORED_SNAPSHOT_UNUSED, STORED_WITHOUT_LEADER, APPLIED_ENTRY_SKIPPED,
 ];
 
 const fn one(name: &'static str, seen: fn(&Server) -> bool) -> Witness {
@@ -371,8 +375,7 @@ fn has_room_for_two(progress: Progress) -> bool {
     progress.window.is_open(2 * Entry::OVERHEAD_BYTES - 1)
 }
 
-/// Returns whether both inputs of a group made a leader pipeline entries to the same follower, and they fit into one
-/// message.
+/// Returns whether both inputs of a group made a leader pipeline one entry to the same follower.
 fn joined(was: &Server, is: &Server) -> bool {
     let continues = |(to, message): &(NodeId, raftlab_core::Message)| {
         let Body::AppendEntries { prev, entries, .. } = &message.body else { return false };
@@ -380,8 +383,7 @@ fn joined(was: &Server, is: &Server) -> bool {
             .raft()
             .progress(*to)
             .map_or(0, |progress| progress.next_index.prev().0.saturating_sub(prev.index.0));
-        let fitting = entries.len() as u64 + 1..=is.raft().config().limits().message_entries as u64;
-        !entries.is_empty() && fitting.contains(&sent)
+        entries.len() == 1 && sent == 2
     };
     was.group == Group::Started && was.driver.clone().output().messages.iter().any(continues)
 }

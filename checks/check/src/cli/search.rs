@@ -24,13 +24,14 @@ const ENGINES: Choices<Engine> = &[
 ];
 
 const REDUCTIONS: Choices<Reductions> = &[
+    ("none", Reductions::NONE, "Visit the same states as stateright"),
+    ("replies", Reductions::REPLIES, "Send at once the replies that change no server"),
     ("all", Reductions::ALL, "Also search one term after another, in worlds where that is sound"),
     (
-        "replies",
-        Reductions { replies_at_once: true, term_order: false },
-        "Send at once the replies that change no server",
+        "audited",
+        Reductions { all_premises: true, ..Reductions::ALL },
+        "As `all`, but check the premises of term order in every case, not in a sample",
     ),
-    ("none", Reductions { replies_at_once: false, term_order: false }, "Visit the same states as stateright"),
 ];
 
 /// Options of a search.
@@ -85,7 +86,7 @@ pub struct EngineArgs {
     /// more than six servers]
     #[arg(long, value_parser = one_of(SWITCH), value_name = "WHEN")]
     pub symmetry: Option<bool>,
-    /// Compare whole states, or 108-bit fingerprints of them with symmetry reduction (default)
+    /// Compare whole states, or 108-bit fingerprints of them with symmetry reduction (default in the quick tier)
     #[arg(long, conflicts_with = "fingerprints")]
     pub exact: bool,
     /// Compare 64-bit fingerprints of states. Takes less memory, and prints the probability of a missed state

@@ -69,14 +69,13 @@ fn rows(what: Listed, is_short: bool) -> (&'static [&'static str], Vec<Vec<Strin
         }
         Listed::Checks => {
             let worlds = CHECKS.iter().flat_map(|check| {
-                let row = |tier| {
+                let row = move |tier| {
                     move |(number, scope): (usize, &Scope)| {
                         row(&[check.name, tier, &number.to_string(), scope.bounds, check.explores])
                     }
                 };
-                let (quick, deep) = ((1..).zip(check.quick), (1..).zip(check.deep));
-                let explored = quick.map(row("quick")).chain(deep.map(row("deep")));
-                explored.chain((1..).zip(&check.walked).map(row("walked")))
+                let tiers = [("quick", check.quick), ("deep", check.deep), ("long", check.long)];
+                tiers.into_iter().flat_map(move |(tier, scopes)| (1..).zip(scopes).map(row(tier)))
             });
             (&["check", "tier", "world", "bounds", "about"], worlds.collect())
         }

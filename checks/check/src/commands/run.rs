@@ -9,6 +9,7 @@ use raftlab_checker::trace::{NO_RULE, Trace};
 use raftlab_cli::WriteOut;
 use raftlab_cli::console::fit;
 use raftlab_cli::rundir::RunDir;
+use raftlab_explorer::Mode;
 use raftlab_model::Setup;
 use raftlab_units::format::{float, grouped};
 use raftlab_units::{Failure, exit};
@@ -28,6 +29,8 @@ struct Task {
     /// Position in the check's list of worlds, counted from 1.
     world: usize,
     setup: Setup,
+    /// True if the search is known to need little memory.
+    is_small: bool,
 }
 
 /// Everything that the searches of one command share.
@@ -37,7 +40,7 @@ struct Run<'a> {
     dir: RunDir,
     /// True to print one line per check, and details only for problems.
     is_brief: bool,
-    /// True to search several worlds at once. A small one keeps only one thread busy.
+    /// True to search several small worlds at once. Each keeps only one thread busy.
     overlaps: bool,
 }
 
@@ -61,13 +64,14 @@ pub(super) fn run(args: &RunArgs, context: &Context) -> Result<u8, Failure> {
     for task in &tasks {
         context.warn_if_trivial(&task.setup.bounds);
     }
-    let plan = args.search.plan(context.seed, tasks.len())?;
+    let mut plan = args.search.plan(context.seed, tasks.len())?;
+    // With whole states, the largest deep world needs 4.5 GiB.
+    if args.tier != Tier::Quick && !args.search.common.exact && plan.mode == Mode::Exact {
+        plan.mode = Mode::Fingerprints { seed: 0 };
+    }
     // stateright's engines search several worlds at once, which would mix up the lines of a brief output.
     let is_brief = tasks.len() > 1 && common.verbose == 0 && plan.engine == Engine::Explorer;
-    // Each search may use all memory, so only those overlap that are known to be small.
-    let is_known = args.tier == Tier::Quick && args.bounds == BoundsArgs::default();
-    let overlaps =
-        is_brief && is_known && args.search.threads.is_none() && args.search.common.max_memory.is_none();
+    let overlaps = is_brief && args.search.threads.is_none() && args.search.common.max_memory.is_none();
     let run = Run { context, plan, dir: RunDir::create(common.out.as_deref(), "run")?, is_brief, overlaps };
     let start = Instant::now();
     // The explorer uses all cores for each world. stateright's engines gain little from a second thread.
@@ -99,14 +103,17 @@ fn tasks(args: &RunArgs) -> Result<Vec<Task>, Failure> {
     let mut tasks = Vec::new();
     for check in checks {
         let (scopes, mut known) = (check.scopes(args.tier), Vec::new());
-        args.world.map(|world| check.world(args.tier, world)).transpose()?;
+        let is_small = args.tier == Tier::Quick || args.tier == Tier::Deep && check.is_generated();
+        let is_small = is_small && args.bounds == BoundsArgs::default();
+        let needed = args.world.or((checks.len() == 1).then_some(1));
+        needed.map(|world| check.world(args.tier, world)).transpose()?;
         for (world, scope) in
             (1..).zip(scopes).filter(|(world, _)| args.world.is_none_or(|wanted| wanted == *world))
         {
             let bounds = args.bounds.over(&scope.bounds())?;
             if !known.contains(&(bounds.clone(), scope.liveness)) {
                 known.push((bounds.clone(), scope.liveness));
-                tasks.push(Task { check, world, setup: Setup { bounds, ..scope.setup() } });
+                tasks.push(Task { check, world, setup: Setup { bounds, ..scope.setup() }, is_small });
             }
         }
     }
@@ -119,7 +126,8 @@ impl Run<'_> {
         let (start, mut reports) = (Instant::now(), Vec::new());
         for worlds in tasks.chunk_by(|one, next| one.check.name == next.check.name) {
             let Check { name, explores, .. } = worlds[0].check;
-            for part in worlds.chunks(if self.overlaps { OVERLAP_MAX } else { 1 }) {
+            // Each search may use all memory, so only small ones overlap.
+            for part in worlds.chunks(if self.overlaps && worlds[0].is_small { OVERLAP_MAX } else { 1 }) {
                 let (done, all) = (reports.len() as u64, tasks.len() as u64);
                 // An estimate from the time that the other worlds took.
                 let left = start.elapsed().as_secs_f64() / float(done) * float(all - done);
@@ -141,7 +149,7 @@ impl Run<'_> {
     }
 
     /// Explores one world. `label` starts its progress line.
-    fn explore(&self, Task { check, world, setup }: &Task, label: &str) -> Result<WorldReport, Failure> {
+    fn explore(&self, Task { check, world, setup, .. }: &Task, label: &str) -> Result<WorldReport, Failure> {
         let Context { console, flags, .. } = self.context;
         let result = search(check.name, setup.clone(), &self.plan, &|progress| {
             let states = || format!("{} states", grouped(progress.states));

@@ -13,6 +13,7 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::fmt;
 
+use super::Driver;
 use crate::effects::{Effects, Input, Timer};
 use crate::flow::Flow;
 use crate::raft::Raft;
@@ -114,6 +115,18 @@ struct Link {
     advanced: Time,
 }
 
+impl Driver {
+    /// Returns the timer that is most overdue at the time `now`, if any. Pass it back as [`Input::Timeout`].
+    pub fn due(&self, now: Time) -> Option<Timer> {
+        self.timers.as_ref()?.next().filter(|(due, _)| *due <= now).map(|(_, timer)| timer)
+    }
+
+    /// Returns the time at which the next timer is due.
+    pub fn next_due(&self) -> Option<Time> {
+        self.timers.as_ref()?.next().map(|(due, _)| due)
+    }
+}
+
 impl Timers {
     pub(super) fn new(timing: Timing, seed: u64) -> Timers {
         Timers { timing, seed, deadlines: Vec::new(), links: BTreeMap::new(), now: Time(0) }
@@ -121,7 +134,7 @@ impl Timers {
 
     /// Returns the next deadline. Of timers that are due at the same time, `Election` fires last: `LeaderContact` first
     /// ends the promise that blocks elections.
-    pub(super) fn next(&self) -> Option<(Time, Timer)> {
+    fn next(&self) -> Option<(Time, Timer)> {
         self.deadlines.iter().copied().min_by_key(|(due, timer)| (*due, *timer == Timer::Election))
     }
 

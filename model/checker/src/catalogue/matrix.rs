@@ -7,14 +7,16 @@
 //! pair then gets its worlds, and in the deep tier every triple. A world is VACUOUS unless it reaches a state in which all
 //! its features are at work at the same moment.
 //!
-//! | size | features | why this size |
-//! |---|---|---|
-//! | one server | each, together with commands, restarts and a slow disk | it is its own majority, and nobody corrects it |
-//! | two servers, two terms | each pair; deep: each triple | a change of leader is cheap |
-//! | three servers, one term | each pair; transfers alone, in two terms | a follower can lag while the others commit |
-//! | four servers, one term | each alone | a majority of an even number is more than half |
+//! | size | quick tier | deep tier | why this size |
+//! |---|---|---|---|
+//! | one server, with commands, restarts and a slow disk | each other feature | each pair | it is its own majority, and nobody corrects it |
+//! | two servers, two terms | each pair | each triple | a change of leader is cheap |
+//! | three servers, one term | each feature; each pair without transfers | each pair with transfers, which need two terms | a follower can lag while the others commit |
+//! | four servers, one term | each feature | each pair | a majority of an even number is more than half |
 //!
-//! The worlds of one and two servers also test liveness, with the schedules of their features.
+//! Worlds also test liveness, with the schedules of their features. That rules out symmetry, so three and four servers
+//! do it only with one feature, and four not in the quick tier. Worlds of four servers that are
+//! too large for the deep tier are in the long one.
 //!
 //! To add a feature, add its row.
 
@@ -25,7 +27,7 @@ use raftlab_model::{Bounds, Disk, Seen, Server, Witness};
 
 #[allow(clippy::wildcard_imports, reason = "the table uses most liveness properties")]
 use super::liveness::*;
-use super::{Check, Scope};
+use super::{Check, Scope, Tier};
 
 /// A feature of Raft or of its environment.
 #[derive(Debug)]
@@ -57,6 +59,9 @@ pub const SIZES: [usize; 4] = [1, 2, 3, 4];
 
 /// A lease of one tick. It is just safe if clocks differ by at most one tick.
 const LEASE: Lease = Lease { promise: Span(3), drift: Span(2) };
+
+/// Number of features at the start of [`FEATURES`] that add few states to a world.
+const SMALL: usize = 5;
 
 /// All features. The first three are in every world of one server.
 pub const FEATURES: &[Feature] = &[
@@ -156,6 +161,10 @@ pub const FEATURES: &[Feature] = &[
             if bounds.servers <= 2 {
                 let needs_election = bounds.features.pre_vote || bounds.disk == Disk::Buffered;
                 (bounds.max_ticks, bounds.max_skew) = (if needs_election { 3 } else { 1 }, 1);
+                // While the follower asks for pre-votes, only the leader can write.
+                if bounds.features.pre_vote && bounds.disk == Disk::Buffered {
+                    bounds.max_proposals = 1;
+                }
             }
         },
         is_at_work: |server| {
@@ -209,16 +218,25 @@ struct Meeting {
 
 /// Returns the generated worlds of the quick tier, in their order in the check `features`.
 fn pairs() -> Vec<Meeting> {
-    let (always, others) = FEATURES.split_at(3);
-    let with_others = |feature| Meeting { servers: 1, features: always.iter().chain([feature]).collect() };
-    let of_one = others.iter().filter(|feature| feature.why_not_at(1).is_none()).map(with_others);
-    let of_three = meetings(3, 2).into_iter().filter(|meeting| !meeting.has_transfers());
-    of_one
-        .chain(meetings(2, 2))
-        .chain(of_three)
-        .chain(meetings(3, 1).into_iter().filter(Meeting::has_transfers))
-        .chain(meetings(4, 1))
-        .collect()
+    let of_three = meetings(3, 2).into_iter().filter(|meeting| !meeting.has_transfers()).collect();
+    [of_sole_server(1), meetings(2, 2), of_three, meetings(3, 1), meetings(4, 1)].concat()
+}
+
+/// Returns the generated worlds of the deep and the long tier: each three features, and each two with each size that [`pairs`] lacks.
+fn triples() -> Vec<Meeting> {
+    let of_three = meetings(3, 2).into_iter().filter(Meeting::has_transfers).collect();
+    [of_sole_server(2), meetings(2, 3), of_three, meetings(4, 1), meetings(4, 2)].concat()
+}
+
+/// Returns worlds of one server, with the first three features and `count` others.
+fn of_sole_server(count: usize) -> Vec<Meeting> {
+    let always = &FEATURES[..3];
+    let mut all = meetings(1, count);
+    all.retain(|meeting| !always.iter().any(|feature| meeting.has(feature)));
+    for meeting in &mut all {
+        meeting.features.splice(..0, always);
+    }
+    all
 }
 
 /// A feature together with a size, or with another feature.
@@ -258,14 +276,17 @@ pub fn cells() -> Vec<Vec<Cell>> {
 
 /// Returns the check with all generated worlds.
 pub(super) fn check() -> Check {
-    let scopes = |meetings: Vec<Meeting>| &*meetings.iter().map(Meeting::scope).collect::<Vec<_>>().leak();
+    let scopes = |meetings: Vec<Meeting>, tier| {
+        &*meetings.iter().map(|meeting| meeting.scope(tier)).collect::<Vec<_>>().leak()
+    };
+    let (long, deep) = triples().into_iter().partition(Meeting::is_long);
     Check {
         name: "features",
         explores: "every two features meet, with one to four servers",
         why: "two features work alone, but not together",
-        quick: scopes(pairs()),
-        deep: scopes(meetings(2, 3)),
-        walked: None,
+        quick: scopes(pairs(), Tier::Quick),
+        deep: scopes(deep, Tier::Deep),
+        long: scopes(long, Tier::Long),
     }
 }
 
@@ -275,8 +296,11 @@ fn meetings(servers: usize, count: usize) -> Vec<Meeting> {
     for _ in 0..count {
         let extend = |chosen: Vec<usize>| {
             let later = chosen.last().map_or(0, |last| last + 1)..FEATURES.len();
-            let fits =
-                |next: &usize| chosen.iter().all(|at| FEATURES[*at].why_not_with(&FEATURES[*next]).is_none());
+            let fits = |next: &usize| {
+                let next = &FEATURES[*next];
+                next.why_not_at(servers).is_none()
+                    && chosen.iter().all(|at| FEATURES[*at].why_not_with(next).is_none())
+            };
             later.filter(fits).map(|next| [&chosen[..], &[next]].concat()).collect::<Vec<_>>()
         };
         choices = choices.into_iter().flat_map(extend).collect();
@@ -297,6 +321,12 @@ impl Meeting {
         self.features.iter().any(|feature| feature.name == "transfers")
     }
 
+    /// Returns whether the world is too large for the deep tier: it has four servers, and only features that add many
+    /// states. Of those 33 worlds, 26 did not end within 4 s on one core.
+    fn is_long(&self) -> bool {
+        self.servers > 3 && !FEATURES[..SMALL].iter().any(|feature| self.has(feature))
+    }
+
     fn bounds(&self) -> Bounds {
         let terms: u32 = if self.servers <= 2 || self.has_transfers() { 2 } else { 1 };
         let (max_term, max_timeouts) = (terms.into(), Some(terms));
@@ -306,7 +336,7 @@ impl Meeting {
     }
 
     /// Returns the world as the catalogue lists it. Like the catalogue, it lasts as long as the program.
-    fn scope(&self) -> Scope {
+    fn scope(&self, tier: Tier) -> Scope {
         let at_once = |features: &[&Feature]| {
             let names: Vec<_> = features.iter().map(|feature| feature.name).collect();
             let conditions = features.iter().map(|feature| feature.is_at_work).collect::<Vec<_>>().leak();
@@ -319,10 +349,10 @@ impl Meeting {
         for name in self.features.iter().flat_map(|feature| feature.liveness) {
             liveness.extend((!liveness.contains(name)).then_some(name));
         }
-        // A sole server cannot be cut off. With more than two, the schedules take too long for the quick tier.
-        liveness.truncate(match self.servers {
-            1 => 1,
-            2 => usize::MAX,
+        // A sole server cannot be cut off. The schedules rule out symmetry, which larger worlds of two features need.
+        liveness.truncate(match (self.servers, self.features.len(), tier) {
+            (1, ..) => 1,
+            (2, ..) | (3, 1, _) | (_, 1, Tier::Deep | Tier::Long) => usize::MAX,
             _ => 0,
         });
         Scope {

@@ -26,6 +26,9 @@ pub struct Reductions {
     /// Searches one term after another, and forgets the earlier ones. The system must declare its [`Terms`], and be
     /// explored by one process.
     pub term_order: bool,
+    /// Checks the [premises of term order](Terms#premises-that-the-explorer-checks) on every step that the search leaves
+    /// out, not on a sample. That can take several times as long as the search.
+    pub all_premises: bool,
 }
 
 /// The terms of a protocol, which others call ballots, rounds, views or epochs.
@@ -57,7 +60,7 @@ pub struct Reductions {
 /// premise ends the search with [`Error::NotOrdered`](crate::Error::NotOrdered), and so does a property of steps or
 /// messages that such a pair violates.
 ///
-/// **Caveat.** A sample can miss a mistake that only very few pairs show. So also search small systems without term order.
+/// **Caveat.** A sample can miss a mistake that only very few pairs show. [`Reductions::all_premises`] checks them all.
 ///
 /// # Premises that the system must argue
 ///
@@ -88,11 +91,17 @@ pub trait Terms<A: Actor>: Sync {
 
 impl Reductions {
     /// Both reductions.
-    pub const ALL: Reductions = Reductions { replies_at_once: true, term_order: true };
+    pub const ALL: Reductions = Reductions { replies_at_once: true, term_order: true, all_premises: false };
+
+    /// Only [`replies_at_once`](Reductions::replies_at_once).
+    pub const REPLIES: Reductions = Reductions { term_order: false, ..Reductions::ALL };
+
+    /// No reduction, which is the default.
+    pub const NONE: Reductions = Reductions { replies_at_once: false, ..Reductions::REPLIES };
 
     /// Returns whether at least one reduction is chosen.
     pub fn any(self) -> bool {
-        self != Reductions::default()
+        self.replies_at_once || self.term_order
     }
 
     /// Returns those of the reductions that `system` allows. `reads_states` is true if a property reads whole states.
@@ -111,6 +120,7 @@ impl Reductions {
         Reductions {
             replies_at_once: self.replies_at_once && is_possible,
             term_order: self.term_order && is_possible && has_terms,
+            ..self
         }
     }
 }

@@ -9,6 +9,7 @@ use raftlab_core::{
     Time, Timer, Write,
 };
 
+use super::mail::{self, Mail};
 use super::{ServerActor, StepOutput};
 use crate::bounds::Disk;
 use crate::event::{Event, Tick};
@@ -28,6 +29,8 @@ pub(super) struct Step<'a> {
     pub(super) done: StepOutput,
     /// Number of core inputs in this step so far, counted to detect an endless loop.
     inputs: u32,
+    /// Messages that the driver held before this step, or got in it. `None` if they are not recorded.
+    owed: Option<Mail>,
     /// First violation found during this step: a broken contract between core and host, or endless growth.
     pub(super) broken: Option<StepViolation>,
 }
@@ -35,11 +38,15 @@ pub(super) struct Step<'a> {
 /// Events as inputs of the core.
 impl<'a> Step<'a> {
     pub(super) fn new(actor: &'a ServerActor, server: Server) -> Step<'a> {
-        Step { actor, server, done: StepOutput::default(), inputs: 0, broken: None }
+        Step { actor, server, done: StepOutput::default(), inputs: 0, owed: None, broken: None }
     }
 
     pub(super) fn handle(&mut self, event: &Event) {
         let before = (self.server.group != Group::None).then(|| self.server.driver.clone());
+        // Only a busy driver collects the messages of several inputs.
+        let is_busy = before.is_some() || self.server.writing.is_some();
+        let may_lose = matches!(event, Event::Fault(_)) || self.actor.way.is_some();
+        self.owed = (is_busy && !may_lose).then(|| mail::held_by(&self.server.driver));
         match event {
             Event::Deliver { from, message } => self.deliver(*from, message.clone()),
             Event::Tick(tick) => self.tick(*tick),
@@ -58,6 +65,9 @@ impl<'a> Step<'a> {
         }
         let Server { driver, writing, ghosts, received, .. } = &mut self.server;
         assert_eq!(driver.writing(), writing.as_ref().map(Batch::writes), "driver and disk disagree");
+        if let Some(owed) = &self.owed {
+            mail::assert_none_lost(owed, &self.done.sent, driver);
+        }
         driver.order_by_receiver();
         received.drop_unless_incoming(driver.raft());
         // Recording leadership once per event is enough: no single event both elects a leader and deposes it.
@@ -206,6 +216,9 @@ impl<'a> Step<'a> {
         self.server.driver.step_observed(now, input, |raft, effects| {
             let step = CoreStep::new(Some((&before, &given)), raft, effects);
             self.broken = self.broken.take().or_else(|| property::broken_interface(actor.focus, &step));
+            if let Some(owed) = &mut self.owed {
+                owed.extend(step.sent);
+            }
             restart.clone_from(&effects.restart);
             early = actor.bug().map(|bug| (bug, effects.clone()));
         });
@@ -277,6 +290,8 @@ impl Step<'_> {
         for (to, mut message) in messages {
             if let Some(bug) = self.actor.bug() {
                 bug.forge_message(self.server.raft(), &mut message);
+            } else if self.actor.way.is_none() {
+                mail::assert_valid(&message, &self.server.driver);
             }
             self.done.sent.push((to, message));
         }

@@ -35,9 +35,16 @@ pub fn timers_restart_for_a_cause(step: &CoreStep) -> CheckResult {
     restarted.map_or(Ok(()), |timer| Err(format!("{before} restarts its timer {timer:?} after {input:?}")))
 }
 
-/// Checks that a server raises its term only to that of a message, or by one for an election that it may start.
+/// Checks that a server raises its term only to that of a message, or by one for an election that it may start. A
+/// voter that has lost its leader must start one, or a pre-vote, when its timer fires.
 pub fn terms_rise_for_a_cause(step: &CoreStep) -> CheckResult {
     let (Some(before), Some(input), raft) = (step.before, step.input, step.raft) else { return Ok(()) };
+    let is_free = before.membership().voters().contains(raft.id())
+        && !before.is_removed()
+        && !before.runs(Timer::LeaderContact);
+    if *input == Input::Timeout(Timer::Election) && is_free && matches!(raft.role(), Role::Follower { .. }) {
+        return Err(format!("{before} starts no election when its timer fires"));
+    }
     let told = received(input).filter(|(_, message)| !matches!(message.body, Body::PreVote { .. }));
     let known = told.map_or(before.term(), |(_, message)| message.term.max(before.term()));
     let wins_pre_vote = |voter: Option<NodeId>| {
@@ -60,7 +67,7 @@ pub fn terms_rise_for_a_cause(step: &CoreStep) -> CheckResult {
 }
 
 /// Checks that a leader steps down only for a later term, for its own removal, or because check-quorum demands it. If
-/// check-quorum does, it must.
+/// check-quorum does, it must. It gives up a transfer only on request, after its timeout, or if the target is no voter.
 pub fn leaders_step_down_for_a_cause(step: &CoreStep) -> CheckResult {
     let (Some(before), Some(input), raft) = (step.before, step.input, step.raft) else { return Ok(()) };
     let Role::Leader { own_match, quorum, .. } = before.role() else { return Ok(()) };
@@ -71,6 +78,15 @@ pub fn leaders_step_down_for_a_cause(step: &CoreStep) -> CheckResult {
     let fails_check =
         is_checked && (!hears_majority() || quorum.awaited.is_some_and(|index| index > *own_match));
     if let Role::Leader { quorum: after, .. } = raft.role() {
+        let may_end = |to| {
+            matches!(input, Input::Transfer(_) | Input::Timeout(Timer::Transfer))
+                || !raft.membership().voters().contains(to)
+        };
+        if let Some(to) =
+            transfer_target(before).filter(|to| transfer_target(raft) != Some(*to) && !may_end(*to))
+        {
+            return Err(format!("{before} gives up its transfer to {to} after {input:?}"));
+        }
         let replied =
             received(input).filter(|(_, message)| message.term == raft.term()).map(|(from, _)| from);
         let is_earlier = |id: &NodeId| !is_checked && quorum.heard.contains(id);

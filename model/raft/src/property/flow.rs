@@ -44,12 +44,16 @@ pub fn windows_are_respected(step: &CoreStep) -> CheckResult {
 }
 
 /// Checks that a compaction costs no follower a snapshot if the leader may keep the entries that it lacks, and that the
-/// leader keeps no more than it may.
+/// leader keeps no more than it may, and no longer than needed.
 pub fn needed_entries_are_kept(step: &CoreStep) -> CheckResult {
-    let (raft, Some(before), Some(Input::Compact { through, .. })) = (step.raft, step.before, step.input)
-    else {
-        return Ok(());
-    };
+    let (raft, Some(before)) = (step.raft, step.before) else { return Ok(()) };
+    if let (Some(kept), Some(Input::Receive { .. })) = (raft.kept(), step.input) {
+        let lacks = |raft: &Raft| raft.all_progress().any(|(_, peer)| peer.match_index < kept.last().index);
+        if lacks(before) && !lacks(raft) {
+            return Err(format!("{raft} still keeps entries behind its snapshot that every follower has"));
+        }
+    }
+    let Some(Input::Compact { through, .. }) = step.input else { return Ok(()) };
     let limit = raft.config().limits().kept_bytes;
     if size_between(raft, Index(0), raft.log().base().index) > limit {
         return Err(format!("{raft} keeps more than {limit} bytes behind its snapshot"));

@@ -28,14 +28,23 @@ pub struct CoreStep<'a> {
     /// Effects of the step.
     pub effects: &'a Effects,
     /// All messages of the step, including those that wait for the disk.
-    pub(super) sent: Vec<(NodeId, Message)>,
+    pub sent: Vec<(NodeId, Message)>,
 }
 
 impl<'a> CoreStep<'a> {
     /// Describes a step. `from` is the core before it and the input, or `None` at the start of a process.
+    ///
+    /// # Panics
+    ///
+    /// Panics if the effects release their messages without passing their writes to the disk.
     pub fn new(from: Option<(&'a Raft, &'a Input)>, raft: &'a Raft, effects: &'a Effects) -> CoreStep<'a> {
         let (before, input) = from.unzip();
-        let Ok(outbox) = effects.clone().persist(|_| Ok::<(), Infallible>(()));
+        let mut written = 0;
+        let Ok(outbox) = effects.clone().persist(|writes| {
+            written = writes.len();
+            Ok::<(), Infallible>(())
+        });
+        assert_eq!(written, effects.writes().len(), "messages leave, but the disk has not got the writes");
         CoreStep { before, input, raft, effects, sent: outbox.messages }
     }
 }
@@ -89,6 +98,7 @@ pub fn timers_are_started(step: &CoreStep) -> CheckResult {
 /// something new, and that any other reply makes the leader send nothing again. An older reply may be about entries
 /// that the follower has replaced since. If duplicates caused new messages, a network that duplicates could be flooded.
 pub fn acknowledgements_are_current(step: &CoreStep) -> CheckResult {
+    records_acknowledgements(step)?;
     let (raft, Some(Input::Receive { from, message })) = (step.raft, step.input) else { return Ok(()) };
     let before = step.before.and_then(|before| before.progress(*from));
     let (Some(before), Some(now)) = (before, raft.progress(*from)) else { return Ok(()) };
@@ -129,6 +139,30 @@ pub fn acknowledgements_are_current(step: &CoreStep) -> CheckResult {
     Ok(())
 }
 
+/// Checks that a leader loses no acknowledgement of its term, from a follower or from its own disk. Later ones would hide
+/// that, except in an idle cluster.
+fn records_acknowledgements(step: &CoreStep) -> CheckResult {
+    let (raft, Some(before), Some(input)) = (step.raft, step.before, step.input) else { return Ok(()) };
+    let Role::Leader { own_match, .. } = raft.role() else { return Ok(()) };
+    let is_lost = match input {
+        Input::Persisted(persisted) => {
+            persisted.last_entry().is_some_and(|last| last.term == raft.term() && last.index > *own_match)
+        }
+        Input::Receive {
+            from,
+            message:
+                Message { term, body: Body::AppendReply { answer: AppendResult::Accepted { matched }, .. } },
+        } => {
+            let is_possible = *term == raft.term()
+                && *matched <= before.log().last().index
+                && before.progress(*from).is_some();
+            is_possible && raft.progress(*from).is_some_and(|progress| progress.match_index < *matched)
+        }
+        _ => false,
+    };
+    if is_lost { Err(format!("{raft} does not record {input:?}")) } else { Ok(()) }
+}
+
 /// Checks that a server replies truly to leaders and candidates, and ignores what no correct leader can send.
 pub fn replies_are_true(step: &CoreStep) -> CheckResult {
     replies_truly(step)?;
@@ -140,7 +174,8 @@ pub fn replies_are_true(step: &CoreStep) -> CheckResult {
 }
 
 /// Checks that a request from an earlier term gets a reply with the current term (§5.1), and that neither such a request
-/// nor a pre-vote changes the server. A vote request is ignored only to protect a leader (dissertation 4.2.3).
+/// nor a pre-vote changes the server. A request for a vote or a pre-vote is ignored only to protect a leader (dissertation
+/// 4.2.3).
 fn replies_to_requests(step: &CoreStep) -> CheckResult {
     let (Some(before), Some(Input::Receive { from, message })) = (step.before, step.input) else {
         return Ok(());
@@ -158,7 +193,7 @@ fn replies_to_requests(step: &CoreStep) -> CheckResult {
     };
     let (must_reply, may_change) = match &message.body {
         body if is_request(body) && message.term < before.term() => (true, false),
-        Body::PreVote { .. } => (true, false),
+        Body::PreVote { .. } => (!before.is_leader() && !before.runs(Timer::LeaderContact), false),
         Body::RequestVote { transfer: false, .. } if protects_leader => (false, false),
         Body::RequestVote { .. } => (true, true),
         _ => (false, true),
@@ -240,7 +275,9 @@ fn replies_truly(step: &CoreStep) -> CheckResult {
     for (to, reply) in &step.sent {
         let is_true = match reply.body {
             Body::AppendReply { answer: AppendResult::Accepted { matched }, .. } => {
-                sent.iter().any(|id| id.index == matched)
+                // A follower may also acknowledge all that it knew to be committed, as etcd's does.
+                let is_committed = step.before.is_some_and(|before| matched <= before.commit());
+                sent.iter().any(|id| id.index == matched || is_committed && id.index < matched)
                     && sent.iter().filter(|id| id.index <= matched).all(has)
             }
             Body::AppendReply { answer: AppendResult::Rejected { hint, .. }, .. } => {
@@ -283,21 +320,44 @@ fn ignores_impossible_cached(raft: &Raft) -> CheckResult {
     })
 }
 
-/// Checks that the server does not change if it receives a message that no correct leader of its term can send. Such a
-/// message could damage its log for good.
+/// Checks that the server does not change if it receives a message that no correct leader of its term can send, or a
+/// result that its host delivers too late. Either could damage its log for good.
 fn ignores_impossible(raft: &Raft) -> CheckResult {
+    let received = |body| Input::Receive { from: NodeId(0), message: Message { term: raft.term(), body } };
+    let inputs = || impossible(raft).into_iter().chain(late_removal(raft)).map(received).chain(late(raft));
     let mut after = raft.clone();
-    for (at, body) in impossible(raft).into_iter().enumerate() {
-        let message = |body| Message { term: raft.term(), body };
-        let input = Input::Receive { from: NodeId(0), message: message(body) };
+    for (at, input) in inputs().enumerate() {
         let why = match catch_panic(|| drop(after.step(Time(0), input))) {
             Ok(()) if after == *raft => continue,
             Ok(()) => format!("and becomes {after}"),
             Err(panic) => format!("but panics: {}", panic_message(&*panic)),
         };
-        return Err(format!("{raft} does not ignore {}, {why}", message(impossible(raft).swap_remove(at))));
+        let input = inputs().nth(at).map(|input| match input {
+            Input::Receive { message, .. } => message.to_string(),
+            other => format!("{other:?}"),
+        });
+        return Err(format!("{raft} does not ignore {}, {why}", input.unwrap_or_default()));
     }
     Ok(())
+}
+
+/// Returns the news of a removal from before the server's latest configuration, which may have added it again. A search
+/// would need several changes to get there.
+fn late_removal(raft: &Raft) -> Option<Body> {
+    let before = raft.log().changes().last()?.0.prev();
+    Some(Body::Removed { at: LogId::new(raft.log().term_at(before)?, before) })
+}
+
+/// Returns the results of work on snapshots that the server's present one has overtaken. The host's threads may take any
+/// time, but a search would need several snapshots to get there.
+fn late(raft: &Raft) -> Vec<Input> {
+    let Some(snapshot) = raft.snapshot() else { return Vec::new() };
+    let (last, length) = (snapshot.last, snapshot.length);
+    let taken = |through| Input::Compact { through, length, reference: Arc::clone(&snapshot.reference) };
+    let stored = [Stored::Part(last, 1), Stored::Whole(Arc::clone(snapshot)), Stored::Failed(last)];
+    let is_awaited = raft.incoming().is_some_and(|incoming| incoming.last == last);
+    let stored = stored.into_iter().filter(|_| !is_awaited).map(Input::Stored);
+    (1..=last.index.0).map(Index).map(taken).chain(stored).collect()
 }
 
 /// Returns messages that no correct leader of this server's term can send. Each is invalid in one way.
@@ -389,6 +449,8 @@ fn answers_truly(step: &CoreStep) -> CheckResult {
     let payload = |index| raft.log().get(index).map(|entry| &entry.payload);
     let Some(input) = step.input else { return Ok(()) };
     let is_true = match (input, answer) {
+        // The successor would never have the whole log (dissertation 3.10).
+        (_, Some(Answer::Proposed(_))) if step.before.and_then(transfer_target).is_some() => false,
         (Input::Receive { .. } | Input::Timeout(_) | Input::Stored(_) | Input::Persisted(_), answer) => {
             answer.is_none()
         }

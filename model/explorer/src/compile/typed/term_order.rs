@@ -130,7 +130,8 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
             }
         }
         let pairs = usize::try_from(PAIRS_MIN + states / STATES_PER_PAIR).unwrap_or(usize::MAX);
-        let (size, counts) = (SAMPLE_MIN.max(pairs / locals.len().max(1)), Default::default());
+        let size_min = if self.tables.reductions.all_premises { usize::MAX } else { SAMPLE_MIN };
+        let (size, counts) = (size_min.max(pairs / locals.len().max(1)), Default::default());
         let sample = Sample { locals, size, threads, counts };
         let replies = self.audit_pairs(&sample, &messages, Sent::InSearch);
         self.audit_pairs(&sample, &replies, Sent::AsReply);

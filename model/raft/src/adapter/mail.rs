@@ -1,0 +1,71 @@
+//! The driver's contract for messages: it may join and delay what the core sends, but it loses nothing.
+//!
+//! Raft survives any loss, so no other property would notice a driver that drops messages whenever it is busy.
+
+use std::convert::Infallible;
+
+use raftlab_core::{AppendResult, Body, Driver, Message, NodeId};
+
+/// Messages with their receivers.
+pub(super) type Mail = Vec<(NodeId, Message)>;
+
+/// Returns the messages that a driver has not passed to its host yet.
+pub(super) fn held_by(driver: &Driver) -> Mail {
+    let mut driver = driver.clone();
+    let mut held = driver.output().messages;
+    for effects in driver.unsynced() {
+        let Ok(outbox) = effects.clone().persist(|_| Ok::<(), Infallible>(()));
+        held.extend(outbox.messages);
+    }
+    held
+}
+
+/// Asserts that each of the `owed` messages was `sent` or is still held, or that another one says as much.
+pub(super) fn assert_none_lost(owed: &Mail, sent: &Mail, driver: &Driver) {
+    let held = held_by(driver);
+    for (to, message) in owed {
+        let mut others = sent.iter().chain(&held).filter(|(receiver, _)| receiver == to);
+        assert!(others.any(|(_, other)| says_as_much(other, message)), "the driver loses {message} to {to}");
+    }
+}
+
+/// Asserts that a message has no gap between its entries, and is within the limits.
+pub(super) fn assert_valid(message: &Message, driver: &Driver) {
+    let Body::AppendEntries { prev, entries, .. } = &message.body else { return };
+    let limits = driver.raft().config().limits();
+    let size: u64 = entries.iter().map(raftlab_core::Entry::size).sum();
+    let fits = entries.len() <= limits.message_entries && size <= limits.message_bytes;
+    assert!(fits || entries.len() == 1, "{message} is too large");
+    let has_no_gap = (prev.index.0 + 1..).zip(entries).all(|(index, entry)| entry.id.index.0 == index);
+    assert!(has_no_gap, "{message} has a gap");
+}
+
+/// Returns whether the receiver of `message` learns all that `other` would tell it.
+fn says_as_much(message: &Message, other: &Message) -> bool {
+    let covers = match (&message.body, &other.body) {
+        (
+            Body::AppendEntries { entries, commit, round, .. },
+            Body::AppendEntries { entries: its_entries, commit: its_commit, round: its_round, .. },
+        ) => {
+            its_entries.iter().all(|entry| entries.contains(entry))
+                && commit >= its_commit
+                && round >= its_round
+        }
+        (
+            Body::AppendReply { answer: AppendResult::Accepted { matched }, round, .. },
+            Body::AppendReply { answer, round: its_round, .. },
+        ) => {
+            let has_as_much = match answer {
+                AppendResult::Accepted { matched: had } => matched >= had,
+                AppendResult::Rejected { hint, .. } => *matched > hint.index,
+            };
+            has_as_much && round >= its_round
+        }
+        (
+            Body::SnapshotReply { last, held, refused: None },
+            Body::SnapshotReply { last: its_last, held: had, .. },
+        ) => last == its_last && held > had,
+        _ => false,
+    };
+    message == other || covers && message.term == other.term
+}

@@ -25,6 +25,7 @@ const HARMLESS: &[&str] = &[
     "link-latency",
     "sync-latency",
     "pin-clients",
+    "buggify",
     "max-inputs",
     "fsync",
     "log-level",

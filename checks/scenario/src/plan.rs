@@ -65,7 +65,10 @@ impl Plan {
     /// Draws a plan for the simulator, with random settings and latencies.
     pub fn simulated(seed: u64, duration: Duration) -> Plan {
         let mut random = Random::new(seed);
-        let servers: u32 = if random.one_in(3) { 5 } else { 3 };
+        // In some runs the servers end up under a load that needs half of each link and each disk.
+        let is_large = seed.is_multiple_of(LARGE_EVERY);
+        let servers: u32 =
+            random.choose(if is_large { &[3, 3, 5] } else { &[1, 2, 3, 3, 3, 3, 3, 4, 5, 5, 5] });
         let (pre_vote, check_quorum, disregards) = (!random.one_in(3), !random.one_in(4), random.one_in(3));
         let reads = random.choose(&["log", "lease", "index", "index"]);
         let (mut election_ms, mut heartbeats) = (random.between(300, 1200), random.between(4, 12));
@@ -73,11 +76,9 @@ impl Plan {
             ((random.between(50, 500), random.between(500, 8000)), random.between(500, 6000));
         // In some runs the rate is so low that whole elections pass without a write.
         let mut load = Load { keys: 12, rate: Some(random.choose(&[5, 100, 100, 100])), ..Load::default() };
-        // In some runs the servers end up under a load that needs half of each link and each disk.
-        let is_large = seed.is_multiple_of(LARGE_EVERY);
         // A wrong lease seems valid only for a moment. In this time another leader must be elected and write, and the old
         // one must receive a read. So elections are slow, everything else is fast, and each server has its own clients.
-        let stresses_leases = !is_large && reads == "lease" && random.one_in(2);
+        let stresses_leases = !is_large && servers >= 3 && reads == "lease" && random.one_in(2);
         if stresses_leases {
             (election_ms, heartbeats, link, sync) = (random.between(1000, 2000), 10, (50, 500), 500);
             load =
@@ -87,17 +88,20 @@ impl Plan {
             (link, sync) = ((link.0, 500), 500);
             LARGE_FLAGS.to_string()
         } else {
+            let message_entries = random.choose(&[1, 4, 1024]);
             [
                 format!("--snapshot-count {}", random.choose(&[0, 20, 100, 500])),
                 format!("--disk-io {}", if random.one_in(4) { "inline" } else { "parallel" }),
-                format!("--message-entries {}", random.choose(&[1, 4, 1024])),
+                format!("--message-entries {message_entries}"),
                 format!("--chunk-bytes {}", random.choose(&[64, 1000])),
                 format!(
                     "--window-bytes {} --kept-bytes {}",
-                    random.choose(&[1, 400, 64_000]),
+                    // If a thousand messages overtake each other, a window that cannot shrink is sent again and again.
+                    random.choose(&[1, 400, 64_000.min(2000 * message_entries)]),
                     random.choose(&[0, 1000, 64_000])
                 ),
                 format!("--reorder {}", !random.one_in(3)),
+                format!("--buggify {}", Time(if random.one_in(4) { Duration::ZERO } else { duration })),
             ]
             .join(" ")
         };

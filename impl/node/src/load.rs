@@ -105,6 +105,11 @@ impl Worker {
         Worker { id, plan, rng, written: 0, seen: BTreeMap::new(), interval_us, due_at_us, in_progress: None }
     }
 
+    /// Gives the values of this client another size than the plan has, in bytes.
+    pub fn set_value_bytes(&mut self, bytes: usize) {
+        self.plan.value_bytes = bytes;
+    }
+
     /// Returns the time of the next request, or `None` while a request is in progress.
     pub fn due_at_us(&self) -> Option<u64> {
         self.in_progress.is_none().then_some(self.due_at_us)

@@ -355,12 +355,17 @@ impl Node {
 
     /// Applies what is committed, and returns what the host must do because of all inputs since the last call.
     pub fn output(&mut self) -> Output {
+        self.output_applying(APPLIED_AT_ONCE)
+    }
+
+    /// Returns the [`output`](Node::output), but applies at most `limit` entries and reads for it.
+    pub fn output_applying(&mut self, limit: usize) -> Output {
         let output = self.driver.output();
         if let Some(observer) = self.observer.as_mut().filter(|_| !output.is_empty()) {
             observer.output_taken();
         }
         self.unapplied.extend(output.apply);
-        for _ in 0..APPLIED_AT_ONCE {
+        for _ in 0..limit {
             let Some(apply) = self.unapplied.pop_front() else { break };
             match apply {
                 Apply::Restore(snapshot) => self.restore(&snapshot),

@@ -9,6 +9,7 @@
 //! the leader is given up at its first chunk if it will not fit.
 
 use std::io::{self, BufReader, ErrorKind};
+use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use raftlab_core::{
@@ -36,11 +37,14 @@ pub const RESTORING: &str = "log.tmp";
 const TAKING: &str = "taking.tmp";
 const RECEIVING: &str = "receiving.tmp";
 
-/// Work on snapshot files. Jobs must be run in order, except that [`Take`](Job::Take) may run beside the others.
+/// Work on snapshot files. Jobs must be run in order, except that both steps of [`Take`](Job::Take) may run beside the
+/// others.
 #[derive(Debug)]
 pub enum Job {
     /// Write this store to a file.
     Take(Store),
+    /// Give the file that was written its name: the second [step](Snapshots::step) of `Take`.
+    Publish(LogId, Summary),
     /// Read a part of a file, for a follower.
     Send(ChunkToSend),
     /// Append a part of the leader's snapshot to a file. The last one comes with the present store, with which the new
@@ -97,7 +101,6 @@ pub struct Snapshots<D: Disk> {
 /// Snapshot file that is being written.
 #[derive(Debug)]
 struct Writer<D: Disk> {
-    name: &'static str,
     file: D::File,
     length: u64,
     synced: u64,
@@ -115,12 +118,32 @@ impl<D: Disk> Snapshots<D> {
     ///
     /// Returns an error if the process must end.
     pub fn run(&mut self, job: Job) -> Result<Done, JobError> {
-        Ok(match job {
+        match self.step(job)? {
+            ControlFlow::Break(done) => Ok(done),
+            ControlFlow::Continue(rest) => self.run(rest),
+        }
+    }
+
+    /// Runs a job up to a point at which other jobs may run, and returns its result or its rest. A simulator does this
+    /// in place of a second thread.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the process must end.
+    pub fn step(&mut self, job: Job) -> Result<ControlFlow<Done, Job>, JobError> {
+        const FULL: Done = Done::Input(SnapshotInput::DiskFull(None));
+        Ok(ControlFlow::Break(match job {
             Job::Take(store) => {
-                let taken = self.unless_full(TAKING, take(&self.disk, store))?;
-                Done::Input(
-                    taken.map_or(SnapshotInput::DiskFull(None), |input| SnapshotInput::Finished(input, None)),
-                )
+                let last = store.applied();
+                match self.unless_full(TAKING, write(&self.disk, store))? {
+                    Some(summary) => return Ok(ControlFlow::Continue(Job::Publish(last, summary))),
+                    None => FULL,
+                }
+            }
+            Job::Publish(last, Summary { length, checksum }) => {
+                let compact = Input::Compact { through: last.index, length, reference: checksum.into() };
+                let published = self.unless_full(TAKING, publish(&self.disk, TAKING, last))?;
+                published.map_or(FULL, |()| Done::Input(SnapshotInput::Finished(compact, None)))
             }
             Job::Send(chunk) => Done::Message(chunk.to, chunk.message(self.read_chunk(&chunk)?.into())),
             Job::Receive(chunk, present) => self.receive(chunk, present.as_ref())?,
@@ -130,7 +153,7 @@ impl<D: Disk> Snapshots<D> {
                 let removed = names.iter().try_for_each(|name| self.disk.remove(name));
                 removed.map(|()| Done::Nothing).map_err(WriteError::of("removing a snapshot"))?
             }
-        })
+        }))
     }
 
     /// Reads a chunk. Before the last one, checks the whole file: a follower must not complete a damaged snapshot.
@@ -173,7 +196,8 @@ impl<D: Disk> Snapshots<D> {
         }
         writer.append(&self.disk, &chunk.data)?;
         if chunk.is_last() {
-            return writer.finish(&self.disk, chunk.last);
+            writer.file.sync()?;
+            return publish(&self.disk, RECEIVING, chunk.last);
         }
         self.receiving = Some(writer);
         Ok(())
@@ -211,6 +235,7 @@ pub fn bootstrap(disk: impl Disk, identity: Identity, store: Store, peers: &Peer
     let mut wal = Wal::open(disk, identity, SEGMENT_BYTES)?.wal;
     let last = store.applied();
     let written = write(wal.disk(), store.for_new_cluster());
+    let written = written.and_then(|summary| publish(wal.disk(), TAKING, last).map(|()| summary));
     let Summary { length, checksum } = written.map_err(WriteError::of("writing the snapshot"))?;
     let membership = Arc::new(Membership::of(Voters::new(peers.names())));
     let snapshot = Snapshot { last, membership, length, reference: checksum.into() };
@@ -223,28 +248,29 @@ fn read(disk: &impl Disk, last: LogId, similar: &Store) -> Result<(Store, [u8; 4
     if store.applied() == last { Ok((store, checksum)) } else { Err(RestoreError::Malformed) }
 }
 
-fn take(disk: &impl Disk, store: Store) -> io::Result<Input> {
-    let through = store.applied().index;
-    let Summary { length, checksum } = write(disk, store)?;
-    Ok(Input::Compact { through, length, reference: checksum.into() })
-}
-
+/// Writes a store to the file [`TAKING`], and syncs it.
 fn write<D: Disk>(disk: &D, store: Store) -> io::Result<Summary> {
-    let (last, mut summary, mut writer) =
-        (store.applied(), Summary::default(), Writer::create(disk, TAKING)?);
+    let (mut summary, mut writer) = (Summary::default(), Writer::create(disk, TAKING)?);
     for piece in store.into_pieces() {
         summary.add(&piece);
         writer.append(disk, &piece)?;
     }
-    writer.finish(disk, last).map(|()| summary)
+    writer.file.sync().map(|()| summary)
+}
+
+/// Makes a synced file the snapshot up to `last`.
+fn publish(disk: &impl Disk, name: &str, last: LogId) -> io::Result<()> {
+    disk.rename(name, &snapshot_name(last))?;
+    // A failed sync of the directory may lose the log's new names too, so it is never just a full disk.
+    disk.sync().map_err(|error| io::Error::other(error.to_string()))
 }
 
 impl<D: Disk> Writer<D> {
     /// Creates a file, in place of an unfinished one.
-    fn create(disk: &D, name: &'static str) -> io::Result<Writer<D>> {
+    fn create(disk: &D, name: &str) -> io::Result<Writer<D>> {
         disk.remove(name)
             .or_else(|error| if error.kind() == ErrorKind::NotFound { Ok(()) } else { Err(error) })?;
-        Ok(Writer { name, file: disk.create(name)?, length: 0, synced: 0 })
+        Ok(Writer { file: disk.create(name)?, length: 0, synced: 0 })
     }
 
     fn append(&mut self, disk: &D, bytes: &[u8]) -> io::Result<()> {
@@ -258,13 +284,5 @@ impl<D: Disk> Writer<D> {
             }
         }
         Ok(())
-    }
-
-    /// Makes the file durable as the snapshot up to `last`.
-    fn finish(mut self, disk: &D, last: LogId) -> io::Result<()> {
-        self.file.sync()?;
-        disk.rename(self.name, &snapshot_name(last))?;
-        // A failed sync of the directory may lose the log's new names too, so it is never just a full disk.
-        disk.sync().map_err(|error| io::Error::other(error.to_string()))
     }
 }

@@ -282,6 +282,11 @@ impl<D: Disk> Wal<D> {
         &self.disk
     }
 
+    /// Returns the free space of the last segment, in bytes.
+    pub fn room(&self) -> u64 {
+        self.header.len - self.at
+    }
+
     /// Returns the contents of the log.
     pub fn durable(&self) -> &Durable {
         &self.durable

@@ -123,10 +123,20 @@ struct Client {
     retry: Retry,
     session: Option<(SessionId, u64)>,
     in_progress: Option<InProgress>,
+    habits: Habits,
+}
+
+/// Ways in which a client differs from the real client library, as other programs may.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Habits {
     /// The only server that this client uses, if restricted to one.
-    only: Option<NodeId>,
+    pub only: Option<NodeId>,
     /// True if the first failed attempt ends a request.
-    never_retries: bool,
+    pub never_retries: bool,
+    /// True if an attempt may take the whole time of its request.
+    pub is_patient: bool,
+    /// True if its commands arrive in the order 2, 1, 4, 3, as those of a client with two connections may.
+    pub swaps_commands: bool,
 }
 
 /// A request without a final response.
@@ -164,10 +174,10 @@ impl ClientRequest {
 }
 
 impl Clients {
-    /// Adds a client. If `only` is given, it sends its requests to that server and no other.
-    pub fn add(&mut self, only: Option<NodeId>, retries: bool) -> ClientId {
+    /// Adds a client.
+    pub fn add(&mut self, habits: Habits) -> ClientId {
         let id = ClientId(self.all.len() as u64 + 1);
-        self.all.insert(id, Client { only, never_retries: !retries, ..Client::default() });
+        self.all.insert(id, Client { habits, ..Client::default() });
         id
     }
 
@@ -231,7 +241,8 @@ impl Clients {
 
 impl Client {
     fn ask(&mut self, servers: &[NodeId], now: Time) -> NextStep {
-        let server = self.only.or_else(|| servers.get(self.retry.server() % servers.len().max(1)).copied());
+        let server =
+            self.habits.only.or_else(|| servers.get(self.retry.server() % servers.len().max(1)).copied());
         let (Some(server), Some(request)) = (server, &mut self.in_progress) else { return NextStep::Nothing };
         let ask = match &request.request {
             ClientRequest::Get(key) => node::Request::Get(key.clone()),
@@ -251,8 +262,12 @@ impl Client {
                         *next += 1;
                         *next
                     });
-                    let number = Sequence(sequence);
-                    let request = Some(Request { session: *session, sequence: number, unanswered: number });
+                    let (sequence, unanswered) = match (self.habits.swaps_commands, sequence % 2) {
+                        (false, _) => (Sequence(sequence), Sequence(sequence)),
+                        (true, 1) => (Sequence(sequence + 1), Sequence(sequence)),
+                        (true, _) => (Sequence(sequence - 1), Sequence(sequence - 1)),
+                    };
+                    let request = Some(Request { session: *session, sequence, unanswered });
                     node::Request::Execute(Command::Execute { request, operation: operation.clone() })
                 }
             },
@@ -260,9 +275,12 @@ impl Client {
         // A configuration change or transfer is slow, so one attempt may use the whole timeout of the request.
         let is_change = request.request.reconfigures();
         let deadline = self.retry.deadline();
-        let has_no_other = self.only.is_some() && servers.len() == 1;
-        let timeout_at =
-            if is_change || has_no_other { deadline } else { deadline.min(now.after(ATTEMPT_TIMEOUT)) };
+        let has_no_other = self.habits.only.is_some() && servers.len() == 1;
+        let timeout_at = if is_change || has_no_other || self.habits.is_patient {
+            deadline
+        } else {
+            deadline.min(now.after(ATTEMPT_TIMEOUT))
+        };
         NextStep::Request { server, attempt: request.attempt, ask, timeout_at }
     }
 
@@ -283,6 +301,9 @@ impl Client {
                 self.session = Some((*session, 0));
                 return self.ask(servers, now);
             }
+            AttemptResult::Reply(Reply::Done(entry, Applied::Discarded)) => {
+                panic!("the command at {entry} counts as answered, but its client still waits")
+            }
             AttemptResult::Reply(reply) => match (request.request.final_response(reply), reply) {
                 (Some(response), _) => return self.done(id, response, now),
                 (_, Reply::NotLeader(leader)) => ("the server is not the leader", false, *leader),
@@ -300,13 +321,13 @@ impl Client {
         let may_be_done = may_be_done && is_change && !is_opening;
         // Without a session, a request that may have taken effect is not retried.
         let is_final =
-            self.never_retries || may_be_done && !matches!(request.request, ClientRequest::Execute(_));
+            self.habits.never_retries || may_be_done && !matches!(request.request, ClientRequest::Execute(_));
         let next = match leader.and_then(|leader| servers.iter().position(|known| *known == leader)) {
             Some(position) => NextServer::Leader(position),
             None if matches!(result, AttemptResult::Busy) => NextServer::Overloaded,
             None => NextServer::Following,
         };
-        let known = if self.only.is_some() { 1 } else { servers.len() };
+        let known = if self.habits.only.is_some() { 1 } else { servers.len() };
         let step = self.retry.fail(FailedAttempt { may_be_done, is_final, next }, known, now, rng);
         self.take_step(id, step, servers, now)
     }

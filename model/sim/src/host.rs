@@ -5,15 +5,21 @@
 
 use std::sync::Arc;
 
-use raftlab_core::{Batch, Config, ConfigError, Index, NodeId, Time, Write};
+use raftlab_core::{Batch, Config, ConfigError, Durable, Entry, Index, NodeId, Time, Write};
 use raftlab_node::amnesia::{Amnesia, AmnesiaGuard};
-use raftlab_node::disk::{Fault, MemoryDisk};
+use raftlab_node::disk::{Disk, Fault, MemoryDisk};
 use raftlab_node::kv::RestoreError;
 use raftlab_node::node::{Node, NodeInput, Observer, Output, Settings};
 use raftlab_node::snapshots::{self, JobError, Snapshots};
 use raftlab_node::wal::{Identity, OpenError, Wal, WriteError};
 
 use crate::host_bugs::{HostBugs, NoBugs};
+
+/// Maximum number of files besides those that the entries of a log fill.
+const SPARE_FILES_MAX: u64 = 24;
+
+/// Size in bytes below which no record of the log fits.
+const RECORD_BYTES_MIN: u64 = 16;
 
 /// A running server.
 #[derive(Debug)]
@@ -26,6 +32,14 @@ pub struct Host {
     pub snapshots: Snapshots<MemoryDisk>,
     wal: Wal<MemoryDisk>,
     disk: MemoryDisk,
+    /// Owner of the log, and size of its segments in bytes.
+    log: (Identity, u64),
+    /// Number of files at the start.
+    first_files: u64,
+    /// Bytes of the entries that the last snapshot left in the log, and of all written since, truncated or not.
+    log_bytes: u64,
+    /// Highest value of `log_bytes`.
+    longest_log_bytes: u64,
     /// Batch that the disk is writing.
     writing: Option<Batch>,
     bugs: Arc<dyn HostBugs>,
@@ -86,9 +100,24 @@ impl Host {
         let amnesia =
             AmnesiaGuard::start(&mut opened.wal, incarnation, settings.timing).map_err(OpenError::from)?;
         let store = snapshots::load(&disk, opened.durable.snapshot.as_deref())?;
+        let log_bytes = opened.durable.log.entries().iter().map(Entry::size).sum();
+        let first_files = disk.names().map_or(0, |names| names.len() as u64);
         let node = Node::recover(config, opened.durable, store, settings, now, observer());
         let snapshots = Snapshots::new(disk.clone());
-        Ok(Host { node, amnesia, snapshots, wal: opened.wal, disk, writing: None, bugs: Arc::new(NoBugs) })
+        let log = (identity, segment_bytes);
+        Ok(Host {
+            node,
+            amnesia,
+            snapshots,
+            wal: opened.wal,
+            disk,
+            log,
+            first_files,
+            log_bytes,
+            longest_log_bytes: log_bytes,
+            writing: None,
+            bugs: Arc::new(NoBugs),
+        })
     }
 
     /// Gives the host these bugs.
@@ -102,9 +131,9 @@ impl Host {
         &self.disk
     }
 
-    /// Takes the node's output, and starts to write its batch, if it has one.
-    pub fn output(&mut self) -> Output {
-        let mut output = self.node.output();
+    /// Takes the node's output with at most `applied_max` applied entries, and starts to write its batch, if it has one.
+    pub fn output(&mut self, applied_max: usize) -> Output {
+        let mut output = self.node.output_applying(applied_max);
         self.writing = output.batch.take().or(self.writing.take());
         output
     }
@@ -120,10 +149,91 @@ impl Host {
     ///
     /// If the disk fails. The process must then end.
     pub fn finish(&mut self, now: Time) -> Result<(), WriteError> {
+        self.count_log_bytes();
         let Some(batch) = self.writing.take() else { return Ok(()) };
         let confirmation = batch.write(|writes| self.write_with_ids(writes))?;
         self.node.step(now, NodeInput::Core(confirmation));
         Ok(())
+    }
+
+    /// Returns whether the writes in progress remove entries, by a snapshot or by a truncation.
+    pub fn removes_entries(&self) -> bool {
+        self.replaces().is_some() || self.writing().iter().any(|write| matches!(write, Write::Snapshot(_)))
+    }
+
+    /// Finishes the writes in progress, and asserts that the server would have survived a power cut before their disk
+    /// operation with this number, or after the last one.
+    pub(crate) fn finish_with_trial(
+        &mut self,
+        now: Time,
+        operation: u64,
+        survives: impl FnMut() -> bool,
+    ) -> Result<(), WriteError> {
+        let mut possible = vec![self.wal.durable().clone()];
+        for write in self.writing() {
+            let mut next = possible[possible.len() - 1].clone();
+            next.apply(write);
+            possible.push(next);
+        }
+        let (finished, copy) = self.disk.clone().copy_during(operation, || self.finish(now));
+        finished?;
+        let first = if copy.is_some() { 0 } else { possible.len() - 1 };
+        self.assert_recovers(&copy.as_ref().unwrap_or(&self.disk).crash(survives), &possible[first..]);
+        self.assert_few_files();
+        Ok(())
+    }
+
+    /// Asserts that the server would survive a power cut now.
+    pub(crate) fn assert_recoverable(&self, survives: impl FnMut() -> bool) {
+        self.assert_recovers(&self.disk.crash(survives), std::slice::from_ref(self.wal.durable()));
+    }
+
+    /// Returns whether the last segment has no room for another record: a case that recovery must get right.
+    pub(crate) fn is_segment_full(&self) -> bool {
+        self.wal.room() < RECORD_BYTES_MIN
+    }
+
+    /// Asserts that the server starts from `disk` with one of the `possible` contents, and after another power cut with
+    /// the same. A start rewrites files, so its mistakes may show only at the next one.
+    fn assert_recovers(&self, disk: &MemoryDisk, possible: &[Durable]) {
+        let id = self.node.raft().id();
+        let recover = |disk: &MemoryDisk| -> Result<Durable, StartError> {
+            let durable = Wal::open(disk.clone(), self.log.0, self.log.1)?.durable;
+            snapshots::load(disk, durable.snapshot.as_deref())?;
+            Ok(durable)
+        };
+        let recovered = |disk| {
+            recover(&disk).unwrap_or_else(|error| panic!("{id} could not start after a power cut: {error}"))
+        };
+        let found = recovered(disk.clone());
+        assert!(possible.contains(&found), "{id} would not recover its confirmed writes after a power cut");
+        assert!(recovered(disk.crash(|| false)) == found, "{id} would lose writes in a second power cut");
+    }
+
+    /// Asserts that old snapshots and segments do not pile up. The server may keep the segments of its longest log, to
+    /// reuse them.
+    fn assert_few_files(&self) {
+        let (id, files) = (self.node.raft().id(), self.disk.names().unwrap_or_default());
+        let (count, bytes) = (files.len() as u64, self.longest_log_bytes);
+        let count_max = self.first_files + SPARE_FILES_MAX + 4 * bytes / self.log.1;
+        assert!(
+            count <= count_max,
+            "{id} keeps {count} files, although its log never had more than {bytes} bytes"
+        );
+    }
+
+    /// Adds the writes in progress to the size of the log.
+    fn count_log_bytes(&mut self) {
+        for write in self.writing.iter().flat_map(Batch::writes) {
+            match write {
+                Write::Log { entries, .. } => self.log_bytes += entries.iter().map(Entry::size).sum::<u64>(),
+                Write::Snapshot(_) => {
+                    self.log_bytes = self.node.raft().log().entries().iter().map(Entry::size).sum();
+                }
+                Write::Vote { .. } | Write::Promise(_) => self.log_bytes += RECORD_BYTES_MIN,
+            }
+            self.longest_log_bytes = self.longest_log_bytes.max(self.log_bytes);
+        }
     }
 
     /// Finishes the writes in progress without syncing them, but reports them as durable.

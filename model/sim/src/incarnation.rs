@@ -2,17 +2,22 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::mem;
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
-use raftlab_core::{Body, Entry, Index, Input as CoreInput, Message, NodeId, Raft, Span, Time, Write};
+use raftlab_core::{
+    Body, Compaction, Entry, Index, Input as CoreInput, Message, NodeId, Raft, Snapshot, Span, Time, Write,
+};
 use raftlab_node::amnesia::Amnesia;
 use raftlab_node::chaos::{DiskFault, Fault, FaultCounters};
+use raftlab_node::clock::Clock;
 use raftlab_node::disk::MemoryDisk;
 use raftlab_node::event::EventKind;
-use raftlab_node::node::{NodeInput, Output, Reply, Request, RequestId};
+use raftlab_node::kv::Store;
+use raftlab_node::node::{APPLIED_AT_ONCE, NodeInput, Output, Reply, Request, RequestId};
 use raftlab_node::peers::Peers;
-use raftlab_node::snapshots::{Done, Job, SnapshotInput};
+use raftlab_node::snapshots::{self, Done, Job, SnapshotInput};
 use raftlab_node::status::Status;
 use raftlab_node::syncs::SyncDurations;
 use raftlab_node::wire::Received;
@@ -20,6 +25,10 @@ use raftlab_units::micros;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::RngCore;
 
+use crate::buggify::{
+    LATE_TURN, NO_ROOM_FOR_CHUNK, NO_ROOM_FOR_SNAPSHOT, SLOW_APPLY, SLOW_CHUNK, SLOW_SNAPSHOT,
+    TRIAL_OF_APPEND, TRIAL_OF_REMOVAL,
+};
 use crate::client::ClientId;
 use crate::host::{EndError, Host};
 use crate::host_bugs::HostBugs;
@@ -46,6 +55,14 @@ pub struct Incarnation {
     writing: Option<Writing>,
     /// Time at which all chunks that have arrived are stored.
     chunks_stored_at: Time,
+    /// Time until which the state machine applies nothing.
+    applies_from: Time,
+    /// Store whose snapshot is being taken, until the node has heard of the result.
+    taking: Option<Store>,
+    /// Last entry of the latest snapshot that the server has begun to take.
+    taken: Index,
+    /// Number of entries after which a snapshot is due, if that is what decides.
+    snapshot_count: Option<u64>,
     /// True time at which the simulation will next check the timers. `None` if no check is scheduled.
     pub wake_at: Option<Time>,
     /// Status after the last event.
@@ -67,6 +84,8 @@ pub enum Input {
     Node(NodeInput),
     /// Message that a host bug checked on arrival and then postponed, with its sender.
     Deferred(NodeId, Message),
+    /// Rest of a job on snapshot files.
+    Job(Job),
     /// Proof that this server has lost data.
     Amnesia(Amnesia),
     /// Request of a client: the client, the id of this attempt, and the request.
@@ -119,6 +138,7 @@ impl Incarnation {
     pub fn begin(
         host: Host,
         peers: Peers,
+        compaction: Option<Compaction>,
         (now, local): (Time, Time),
         bugs: Arc<dyn HostBugs>,
     ) -> Incarnation {
@@ -133,6 +153,14 @@ impl Incarnation {
             paused_until: None,
             writing: None,
             chunks_stored_at: now,
+            applies_from: now,
+            taking: None,
+            taken: Index(0),
+            snapshot_count: if let Some(Compaction::Entries(count)) = compaction {
+                Some(count)
+            } else {
+                None
+            },
             wake_at: None,
             bugs,
             sampled: local,
@@ -156,9 +184,12 @@ impl Incarnation {
     /// # Errors
     ///
     /// Returns the input if the inbox is full.
+    #[expect(clippy::result_large_err, reason = "the input is only handed back")]
     pub fn enqueue(&mut self, input: Input) -> Result<(), Input> {
         // The thread of a job waits until there is room.
-        if self.inbox.len() >= INBOX_MAX && !matches!(input, Input::Node(NodeInput::Snapshot(_))) {
+        if self.inbox.len() >= INBOX_MAX
+            && !matches!(input, Input::Node(NodeInput::Snapshot(_)) | Input::Job(_))
+        {
             return Err(input);
         }
         self.inbox.push_back(input);
@@ -204,6 +235,9 @@ impl Incarnation {
         disk: &DiskCondition<'_>,
         rng: &mut ChaCha8Rng,
     ) -> Outgoing {
+        let mut buggify = |event| disk.physics.buggify.draw(event, now, rng).map(|span| now.after(span));
+        self.paused_until = self.paused_until.or_else(|| buggify(LATE_TURN));
+        self.applies_from = buggify(SLOW_APPLY).unwrap_or_default().max(self.applies_from);
         if self.paused_until.is_some() {
             return Outgoing::default();
         }
@@ -231,12 +265,24 @@ impl Incarnation {
     ) -> Result<(), EndError> {
         if let Some(Writing { since, .. }) = self.writing.take_if(|writing| writing.is_done) {
             disk.syncs.note(Duration::from_micros(now.0 - since.0));
-            self.host.finish(local)?;
+            let trial = if self.host.removes_entries() { TRIAL_OF_REMOVAL } else { TRIAL_OF_APPEND };
+            if disk.physics.buggify.draw(trial, now, rng).is_some() {
+                // An append has two operations, and a checkpoint up to a dozen.
+                let operation = 1 + u64::from((rng.next_u32() % 16) >> (rng.next_u32() % 4));
+                self.host.finish_with_trial(local, operation, || rng.next_u32() & 1 == 0)?;
+            } else {
+                self.host.finish(local)?;
+            }
+            if now < disk.physics.buggify.until && self.host.is_segment_full() {
+                self.host.assert_recoverable(|| rng.next_u32() & 1 == 0);
+            }
             self.host.prepare()?;
         }
         while self.takes_input() {
             let Some(input) = self.inbox.pop_front() else { break };
-            if let Some(event) = self.event_for(input, now, || disk.write_time(rng))? {
+            if let Input::Job(job) = input {
+                self.run_job(job, now, disk.physics, rng)?;
+            } else if let Some(event) = self.event_for(input, now, || disk.write_time(rng))? {
                 self.step(local, event);
             }
         }
@@ -244,7 +290,7 @@ impl Incarnation {
             self.host.node.wake(local);
         }
         loop {
-            let output = self.host.output();
+            let output = self.host.output(if now < self.applies_from { 0 } else { APPLIED_AT_ONCE });
             self.carry_out(output, now, disk.physics, rng)?;
             let writes = self.host.writing();
             if self.writing.is_some() || writes.is_empty() {
@@ -259,11 +305,29 @@ impl Incarnation {
             self.writing = Some(Writing { since: now, is_done: false, stalls: self.out.disk.is_none() });
             break;
         }
+        self.assert_nothing_is_forgotten();
         // This write takes no time here, so it waits for a disk without faults.
         if self.writing.is_none() && disk.fault == DiskFault::default() {
             self.host.save_if_due(local)?;
         }
         Ok(())
+    }
+
+    /// Asserts that the node still knows of every client without a reply, and takes a snapshot when one is due.
+    fn assert_nothing_is_forgotten(&self) {
+        let (node, raft) = (&self.host.node, self.host.node.raft());
+        let (id, applied, base) = (raft.id(), node.store().applied().index, raft.log().base().index);
+        assert!(self.tickets.len() <= node.proposals() + node.reads(), "{id} will never answer a request");
+        let is_idle = self.taking.is_none() && node.next_due() != Some(Time(0));
+        let may_wait = raft.all_progress().any(|(_, progress)| progress.match_index < base);
+        if let Some(count) = self.snapshot_count.filter(|_| is_idle && !may_wait && raft.can_compact(applied))
+        {
+            let entries = applied.0.saturating_sub(self.taken.max(base).0);
+            assert!(
+                entries <= count,
+                "{id} takes no snapshot, although it has applied {entries} entries since the last"
+            );
+        }
     }
 
     /// Returns the event that the core receives for an input, or `None` if a host bug postpones it.
@@ -288,7 +352,16 @@ impl Incarnation {
                 }
                 Some(receive(from, message))
             }
-            Input::Node(event) => Some(event),
+            Input::Node(event) => {
+                if let NodeInput::Snapshot(
+                    SnapshotInput::Finished(CoreInput::Compact { .. }, _) | SnapshotInput::DiskFull(None),
+                ) = event
+                {
+                    self.taking = None;
+                }
+                Some(event)
+            }
+            Input::Job(_) => None,
             Input::Deferred(from, mut message) => {
                 self.bugs.skip_check(raft, &mut message);
                 Some(receive(from, message))
@@ -317,7 +390,7 @@ impl Incarnation {
         }
     }
 
-    /// Carries out an output. A job changes the files at once, but the node hears of it only after its duration.
+    /// Carries out an output.
     fn carry_out(
         &mut self,
         output: Output,
@@ -325,45 +398,98 @@ impl Incarnation {
         physics: &Durations,
         rng: &mut ChaCha8Rng,
     ) -> Result<(), EndError> {
-        let Output { mut messages, replies, jobs, .. } = output;
+        let Output { messages, replies, jobs, .. } = output;
         for (request_id, reply) in replies {
-            if let Some((client, attempt)) = self.tickets.remove(&request_id) {
-                self.out.replies.push((client, attempt, reply));
-            }
+            let (client, attempt) = self.tickets.remove(&request_id).expect("a request gets only one reply");
+            self.out.replies.push((client, attempt, reply));
         }
-        for job in jobs {
-            let chunk_bytes = if let Job::Receive(chunk, _) = &job { chunk.data.len() as u64 } else { 0 };
-            let input = match self.host.snapshots.run(job)? {
-                Done::Message(to, message) => {
-                    messages.push((to, message));
-                    continue;
+        for (to, message) in messages {
+            self.send(to, message);
+        }
+        jobs.into_iter().try_for_each(|job| self.run_job(job, now, physics, rng))
+    }
+
+    fn send(&mut self, to: NodeId, mut message: Message) {
+        self.bugs.forge_message(self.host.node.raft(), &mut message);
+        self.out.messages.push((to, message));
+    }
+
+    /// Runs one step of a job. It changes the files at once, but its result or its rest follows only after its duration.
+    fn run_job(
+        &mut self,
+        job: Job,
+        now: Time,
+        physics: &Durations,
+        rng: &mut ChaCha8Rng,
+    ) -> Result<(), EndError> {
+        let (chunk_bytes, slow, no_room) = match &job {
+            Job::Receive(chunk, _) => (Some(chunk.data.len() as u64), SLOW_CHUNK, NO_ROOM_FOR_CHUNK),
+            _ => (None, SLOW_SNAPSHOT, NO_ROOM_FOR_SNAPSHOT),
+        };
+        if let Job::Take(store) = &job {
+            (self.taken, self.taking) = (store.applied().index, Some(store.clone()));
+        }
+        self.host.disk().set_full(physics.buggify.draw(no_room, now, rng).is_some());
+        let result = self.host.snapshots.step(job);
+        self.host.disk().set_full(false);
+        let (mut took, input) = match result? {
+            ControlFlow::Break(Done::Nothing) => {
+                if physics.buggify.draw(TRIAL_OF_REMOVAL, now, rng).is_some() {
+                    self.host.assert_recoverable(|| rng.next_u32() & 1 == 0);
                 }
-                Done::Input(input) => input,
-                Done::Nothing => continue,
-            };
-            let done_at = if let SnapshotInput::Finished(CoreInput::Compact { length, .. }, _) = &input {
-                now.after(physics.snapshot.draw(rng)).after(physics.disk_bandwidth.time_for(*length))
-            } else {
-                self.chunks_stored_at =
-                    self.chunks_stored_at.max(now).after(physics.disk_bandwidth.time_for(chunk_bytes));
-                self.chunks_stored_at
-            };
-            self.out.deferred.push((Span(done_at.0 - now.0), Input::Node(NodeInput::Snapshot(input))));
+                return Ok(());
+            }
+            ControlFlow::Break(Done::Message(to, message)) => {
+                self.send(to, message);
+                return Ok(());
+            }
+            ControlFlow::Break(Done::Input(input)) => {
+                if let SnapshotInput::Finished(CoreInput::Compact { length, reference, .. }, _) = &input {
+                    self.assert_restorable(*length, reference);
+                }
+                (Span(0), Input::Node(NodeInput::Snapshot(input)))
+            }
+            ControlFlow::Continue(rest) => {
+                let length = if let Job::Publish(_, summary) = &rest { summary.length } else { 0 };
+                (
+                    Span(physics.snapshot.draw(rng).0 + physics.disk_bandwidth.time_for(length).0),
+                    Input::Job(rest),
+                )
+            }
+        };
+        took.0 += physics.buggify.draw(slow, now, rng).unwrap_or_default().0;
+        if let Some(bytes) = chunk_bytes {
+            self.chunks_stored_at =
+                self.chunks_stored_at.max(now).after(took).after(physics.disk_bandwidth.time_for(bytes));
+            took = Span(self.chunks_stored_at.0 - now.0);
         }
-        for (to, mut message) in messages {
-            self.bugs.forge_message(self.host.node.raft(), &mut message);
-            self.out.messages.push((to, message));
-        }
+        self.out.deferred.push((took, input));
         Ok(())
+    }
+
+    /// Asserts that the snapshot that was just taken contains the whole store.
+    fn assert_restorable(&self, length: u64, reference: &Arc<[u8]>) {
+        let Some(store) = &self.taking else { return };
+        let (id, last) = (self.host.node.raft().id(), store.applied());
+        let snapshot =
+            Snapshot { last, membership: Arc::default(), length, reference: Arc::clone(reference) };
+        let restored = snapshots::load(self.host.disk(), Some(&snapshot));
+        assert!(
+            restored.is_ok_and(|restored| restored == *store),
+            "the snapshot of {id} at {last} does not restore its store"
+        );
     }
 
     fn takes_input(&self) -> bool {
         self.host.node.driver().accepts_input()
     }
 
-    /// Returns the reading of the local clock at which the next timer fires.
-    pub fn next_wake(&self) -> Option<Time> {
-        if self.takes_input() { self.host.node.next_due() } else { None }
+    /// Returns the true time at which the next timer fires, or the state machine goes on.
+    pub fn next_wake(&self, clock: &Clock, now: Time) -> Option<Time> {
+        let node = self.takes_input().then_some(&self.host.node)?;
+        let applies = (node.next_due() == Some(Time(0))).then_some(self.applies_from.max(now));
+        let timer = node.driver().next_due().and_then(|due| clock.until(due, now));
+        timer.map(|span| now.after(span)).into_iter().chain(applies).min()
     }
 
     /// Ends the process, and returns the disk and the waiting clients. `killed_after` is the number of disk operations
@@ -379,7 +505,7 @@ impl Incarnation {
             if let Some(operations) = killed_after { self.host.kill(operations) } else { self.host.stop() };
         let asked = self.inbox.into_iter().filter_map(|input| match input {
             Input::Request(client, attempt, _) => Some((client, attempt)),
-            Input::Node(_) | Input::Deferred(..) | Input::Amnesia(_) => None,
+            Input::Node(_) | Input::Job(_) | Input::Deferred(..) | Input::Amnesia(_) => None,
         });
         (disk, self.tickets.into_values().chain(asked).collect())
     }

@@ -43,6 +43,7 @@
 //! | [`host`] | node, log and disk without a schedule |
 //! | [`client`] | clients that retry, as the real client library does |
 //! | [`host_bugs`] | bugs that a test can give to the hosts |
+//! | [`buggify`] | rare events, made frequent |
 //! | [`physics`] | latencies and bandwidths without faults |
 //! | `watch` | observers of the servers |
 //!
@@ -52,6 +53,7 @@
 //! clocks are the code that real processes run. A datagram has its real size, travels in packets of 1,500 bytes, and needs
 //! the receiver's address. There are no threads, datagrams are not sealed, and a core needs no time to compute.
 
+pub mod buggify;
 pub mod client;
 pub mod host;
 pub mod host_bugs;
@@ -61,7 +63,7 @@ pub mod server;
 pub mod simulation;
 mod watch;
 
-pub use self::client::{ClientId, ClientRequest, ClientResponse, FinishedRequest};
+pub use self::client::{ClientId, ClientRequest, ClientResponse, FinishedRequest, Habits};
 pub use self::host::Host;
 pub use self::host_bugs::{HostBugs, NoBugs};
 pub use self::physics::{Bandwidth, Durations, Latency};

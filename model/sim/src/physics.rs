@@ -1,8 +1,10 @@
 //! Durations in a simulation without faults.
 
-use raftlab_core::Span;
+use raftlab_core::{Span, Time};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::RngCore;
+
+use crate::buggify::Buggify;
 
 /// Distribution of a duration: uniform between two bounds, with occasional slow outliers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,6 +36,8 @@ pub struct Durations {
     pub sync: Latency,
     /// Time to write a small snapshot.
     pub snapshot: Latency,
+    /// Time until which rare events are frequent.
+    pub buggify: Buggify,
 }
 
 impl Bandwidth {
@@ -79,6 +83,7 @@ impl Default for Durations {
             disk_bandwidth: Bandwidth(250_000_000),
             sync: Latency::micros(200, 700).slow_one_in(200),
             snapshot: Latency::micros(500, 2000),
+            buggify: Buggify { until: Time(0) },
         }
     }
 }

@@ -8,7 +8,7 @@ use raftlab_core::{
 };
 use raftlab_node::chaos::{DiskFault, Fault, FaultCounters, Links};
 use raftlab_node::clock::{Clock, TRUE_RATE_PPM};
-use raftlab_node::disk::MemoryDisk;
+use raftlab_node::disk::{self, MemoryDisk};
 use raftlab_node::event::EventKind;
 use raftlab_node::metrics::Metrics;
 use raftlab_node::node::{Node, Observer, Settings};
@@ -31,6 +31,9 @@ pub const CLUSTER: u128 = 1;
 
 /// Maximum number of entries that a log loses when a host bug truncates it at a corrupt entry.
 const CUT_MAX: u32 = 4;
+
+/// Upper bound for the disk operations of a recovery that is interrupted.
+const RECOVERY_OPERATIONS_MAX: u32 = 12;
 
 /// Settings of all servers in a simulation.
 #[derive(Clone, Copy, Debug)]
@@ -235,9 +238,20 @@ impl Server {
                 peers.insert(*voter, address_of(*voter));
             }
         }
-        self.incarnation = Some(Incarnation::begin(host, peers, (now, local), Arc::clone(&self.bugs)));
+        self.incarnation =
+            Some(Incarnation::begin(host, peers, spec.compaction, (now, local), Arc::clone(&self.bugs)));
         self.incarnations += 1;
         Ok(())
+    }
+
+    /// Begins a recovery, and kills the process or cuts the power in the middle of it.
+    pub(crate) fn interrupt_start(&mut self, segment_bytes: u64, rng: &mut ChaCha8Rng) {
+        let disk = self.disk.process_exit();
+        disk.inject_fault(1 + u64::from(rng.next_u32() % RECOVERY_OPERATIONS_MAX), disk::Fault::Killed);
+        // The next start reports what is wrong with the log.
+        let _ = Wal::open(disk.clone(), Identity { cluster: CLUSTER, server: self.id }, segment_bytes);
+        let has_power = rng.next_u32() & 1 == 0;
+        self.disk = if has_power { disk.process_exit() } else { disk.crash(|| rng.next_u32() & 1 == 0) };
     }
 
     /// Records the result of a start, and whether an injected fault explains its error.
@@ -331,7 +345,9 @@ impl Server {
         let Some(incarnation) = &mut self.incarnation else { return false };
         match incarnation.enqueue(input) {
             Ok(()) => return true,
-            Err(Input::Node(_) | Input::Deferred(..) | Input::Amnesia(_)) => self.traffic.overflowed(),
+            Err(Input::Node(_) | Input::Job(_) | Input::Deferred(..) | Input::Amnesia(_)) => {
+                self.traffic.overflowed();
+            }
             Err(Input::Request(..)) => self.refused += 1,
         }
         false
@@ -357,7 +373,7 @@ impl Server {
         if incarnation.paused_until.is_some() {
             return incarnation.paused_until;
         }
-        self.clock.until(incarnation.next_wake()?, now).map(|span| now.after(span))
+        incarnation.next_wake(&self.clock, now)
     }
 }
 

@@ -23,8 +23,9 @@ use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 
 use self::network::Wire;
+use crate::buggify::INTERRUPTED_START;
 use crate::client::{
-    AttemptResult, ClientId, ClientRequest, Clients, FinishedRequest, NextStep, REQUEST_TIMEOUT,
+    AttemptResult, ClientId, ClientRequest, Clients, FinishedRequest, Habits, NextStep, REQUEST_TIMEOUT,
 };
 use crate::host::StartError;
 use crate::host_bugs::{HostBugs, NoBugs};
@@ -228,6 +229,9 @@ impl Simulation {
             return Err(StartError::Runs(id));
         }
         let config = (self.shape)(self.spec.config(id, &server.join_mode)?);
+        if self.physics.buggify.draw(INTERRUPTED_START, self.now, &mut self.rng).is_some() {
+            server.interrupt_start(self.spec.segment_bytes, &mut self.rng);
+        }
         let incarnation = server.incarnations + 1;
         let (watch, real) = (&mut self.watch, &self.real);
         let observer = || watch.server_started(id, incarnation, real);
@@ -240,12 +244,12 @@ impl Simulation {
 
     /// Adds a client. If `only` is given, it sends its requests to that server and no other.
     pub fn client(&mut self, only: Option<NodeId>) -> ClientId {
-        self.clients.add(only, true)
+        self.clients.add(Habits { only, ..Habits::default() })
     }
 
-    /// Adds a client that sends each request once, to this server.
-    pub fn client_without_retries(&mut self, server: NodeId) -> ClientId {
-        self.clients.add(Some(server), false)
+    /// Adds a client that differs from the real client library.
+    pub fn client_with(&mut self, habits: Habits) -> ClientId {
+        self.clients.add(habits)
     }
 
     /// Returns whether the client is waiting for a response.

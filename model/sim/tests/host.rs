@@ -36,10 +36,10 @@ fn recover(disk: MemoryDisk) -> Durable {
 #[test]
 fn messages_wait_for_the_disk() {
     let mut host = candidate();
-    assert_eq!(host.output().messages, [], "the vote must be durable before RequestVote is sent");
+    assert_eq!(host.output(usize::MAX).messages, [], "the vote must be durable before RequestVote is sent");
     assert_eq!(host.writing(), [Write::Vote { term: Term(1), voted_for: Some(N1) }]);
     host.finish(Time(0)).unwrap();
-    assert_eq!(host.output().messages.len(), 2);
+    assert_eq!(host.output(usize::MAX).messages.len(), 2);
     assert_eq!(host.writing(), [], "the disk is idle");
     assert_eq!(recover(host.kill(0).crash(|| false)).voted_for, Some(N1));
 }
@@ -49,7 +49,7 @@ fn a_crash_keeps_the_finished_disk_operations() {
     let term_after_crash = |has_begun: bool, operations, survives| {
         let mut host = candidate();
         if has_begun {
-            drop(host.output());
+            drop(host.output(usize::MAX));
         }
         recover(host.kill(operations).crash(|| survives)).term
     };

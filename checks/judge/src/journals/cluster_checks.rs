@@ -18,7 +18,7 @@ const COMPARED_MAX: u64 = 1000;
 impl Run {
     /// Adds the output of a server's driver to `result`, records its messages, and passes the rest to the state machine.
     pub(super) fn take_output(&mut self, id: NodeId, result: &mut StepResult) {
-        self.servers.entry(id).and_modify(|server| server.take_output(result));
+        self.servers.entry(id).and_modify(|server| server.take_output(result, &mut self.checks));
         for (to, message) in &result.sent {
             self.sent.record(id, *to, message);
         }

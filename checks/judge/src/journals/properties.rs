@@ -5,8 +5,10 @@
 //! the part of the logs that changed. A property that held before a step still holds for everything that the step did
 //! not touch.
 
+use std::collections::BTreeSet;
+
 use raftlab_core::{Index, NodeId};
-use raftlab_model::{Check, CheckResult, Observed, Property};
+use raftlab_model::{Check, CheckResult, CoreStep, Observed, Property};
 
 use super::applied_log::AppliedLog;
 use super::server::Server;
@@ -16,6 +18,9 @@ use super::server::Server;
 pub enum When {
     /// Every step. Covers the entries that it changed.
     Step,
+    /// Every step of a core, with its input and its effects. Not with a disabled rule, which breaks the core's contract on
+    /// purpose: the run is to show the harm that follows.
+    CoreStep,
     /// The election of a leader. Covers its whole log. The leader is checked again when a server in an earlier term is
     /// the first to apply an entry.
     Leader,
@@ -41,6 +46,9 @@ const MODEL_STATE_MACHINE: &str =
 const CORE_STEPS: &str =
     "the model checks every step of the core, and the replay shows that the process ran this core";
 
+/// The properties of a core's step that read its whole log, which takes too long in a run.
+const WHOLE_LOG: [&str; 2] = ["replies are true", "windows are respected"];
+
 /// The properties of a state that are not checked at [`When::Change`], by name.
 pub const MOMENTS: &[(&str, When)] = &[
     ("Election Safety", When::Leader),
@@ -65,7 +73,8 @@ pub fn when(property: &Property) -> When {
         }
         Check::Step(_) | Check::Recovery(_) => When::Step,
         Check::NoPanic => When::Replay,
-        Check::Core(_) => When::Never(CORE_STEPS),
+        Check::Core(_) if WHOLE_LOG.contains(&property.name) => When::Never(CORE_STEPS),
+        Check::Core(_) => When::CoreStep,
         Check::NoGrowth => When::Never("it is about the bounds of a search"),
         Check::Liveness(_) => When::Never("a liveness property: it needs a period without faults"),
     }
@@ -108,6 +117,8 @@ pub struct PropertyChecks {
     pub all: Vec<CheckedProperty>,
     /// Violations that were not reported yet.
     new_violations: Vec<Violated>,
+    /// Violated properties that are not among `all`.
+    reported: BTreeSet<&'static str>,
 }
 
 /// A violation of a property.
@@ -125,7 +136,11 @@ impl Default for PropertyChecks {
     fn default() -> PropertyChecks {
         let checked =
             |property| CheckedProperty { property, when: when(property), times: 0, is_violated: false };
-        PropertyChecks { all: Property::all().map(checked).collect(), new_violations: Vec::new() }
+        PropertyChecks {
+            all: Property::all().map(checked).collect(),
+            new_violations: Vec::new(),
+            reported: BTreeSet::new(),
+        }
     }
 }
 
@@ -166,6 +181,21 @@ impl PropertyChecks {
     /// Records `verdict` as the result of a check for every property that `when` triggers.
     pub fn record(&mut self, when: When, verdict: &CheckResult) {
         self.check(when, |_| verdict.clone());
+    }
+
+    /// Reports a violation of a property that the model does not have, unless it was reported before.
+    pub fn report(&mut self, property: &'static str, why: String) {
+        if self.reported.insert(property) {
+            self.new_violations.push(Violated { property, why, pair: None });
+        }
+    }
+
+    /// Checks the contract between a core and its host in one step.
+    pub fn check_core_step(&mut self, step: &CoreStep) {
+        self.check(When::CoreStep, |property| match property.check {
+            Check::Core(judge) => judge(step),
+            _ => Ok(()),
+        });
     }
 
     /// Checks a step or a restart of one server. `unchanged_to` is the last index that stayed in its log, if the log

@@ -393,8 +393,9 @@ impl Run {
             )));
         }
         let Some(server) = self.servers.get_mut(&id) else { return Ok(()) };
+        let is_correct = self.options.without.is_none() && !self.options.has_host_bugs;
         let mut result = server
-            .step(&taken, recorded, &mut self.scratch)
+            .step(&taken, recorded, &mut self.scratch, is_correct.then_some(&mut self.checks))
             .map_err(|divergence| self.diverged(at, &taken, recorded, &divergence))?;
         if has_output {
             self.take_output(id, &mut result);

@@ -3,17 +3,22 @@
 //! Its driver takes the recorded inputs, and its core must produce the recorded effects. Around it are the parts that a
 //! process has: a disk, the write in progress, and a state machine.
 
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::sync::Arc;
 
 use raftlab_core::{
-    Answer, Apply, Batch, Config, Driver, Durable, Effects, Index, Input, Message, NodeId, Options, Part,
-    Raft, Snapshot, Time, Timer, Voters, Write,
+    Answer, Apply, Batch, Body, Config, Driver, Durable, Effects, Index, Input, Message, NodeId, Options,
+    Part, Raft, Snapshot, Time, Timer, Voters, Write,
 };
-use raftlab_model::{self as model, AppliedHistory, Ghosts, Observed, panic_message};
+use raftlab_model::{self as model, AppliedHistory, CoreStep, Ghosts, Observed, panic_message};
 use raftlab_node::journal::{CoreStart, Step, StepDigest};
 
+use super::properties::PropertyChecks;
 use super::state_machine::StateMachine;
+
+/// Name of the property that the driver only delays or drops messages. It also joins `AppendEntries`, which are not compared.
+const DRIVER_IS_FAITHFUL: &str = "messages leave as the core has produced them";
 
 /// A replayed server.
 #[derive(Debug)]
@@ -33,6 +38,8 @@ pub struct Server {
     /// History that properties read, such as the terms led. The applied entries are not part of it.
     pub ghosts: Ghosts,
     pub(super) state_machine: StateMachine,
+    /// Messages that the core has produced since the driver last held nothing back. `None` if steps are not checked.
+    produced: Option<BTreeSet<(NodeId, Message)>>,
 }
 
 /// A difference between what a process did and what the core does.
@@ -97,6 +104,7 @@ impl Server {
             highest_applied: Index(0),
             ghosts: Ghosts::default(),
             state_machine: StateMachine::default(),
+            produced: None,
         };
         server.note_step();
         Ok((server, result))
@@ -160,8 +168,23 @@ impl Server {
     }
 
     /// Takes the output of the driver, and adds it to `result`. Its batch goes to the disk.
-    pub fn take_output(&mut self, result: &mut StepResult) {
+    pub fn take_output(&mut self, result: &mut StepResult, checks: &mut PropertyChecks) {
         let output = self.driver.output();
+        if let Some(produced) = &mut self.produced {
+            let is_forged = |sent: &&(NodeId, Message)| is_never_joined(sent) && !produced.contains(*sent);
+            if let Some((to, message)) = output.messages.iter().find(is_forged) {
+                checks.report(
+                    DRIVER_IS_FAITHFUL,
+                    format!(
+                        "{} sends {message} to {to}, which its core has not produced",
+                        self.driver.raft().id()
+                    ),
+                );
+            }
+            if self.driver.unsynced().next().is_none() {
+                produced.clear();
+            }
+        }
         self.writing = output.batch.or(self.writing.take());
         let chunks = output
             .chunks_to_send
@@ -171,7 +194,7 @@ impl Server {
         result.apply.extend(output.apply);
     }
 
-    /// Replays one step.
+    /// Replays one step, and gives it to `checks`, if there are any.
     ///
     /// # Errors
     ///
@@ -181,6 +204,7 @@ impl Server {
         step: &Step,
         recorded: RecordedOutcome<'_>,
         scratch: &mut Vec<u8>,
+        checks: Option<&mut PropertyChecks>,
     ) -> Result<StepResult, Divergence> {
         let mut result = StepResult::default();
         if let Input::Persisted(_) = step.input {
@@ -199,6 +223,11 @@ impl Server {
         let mut compared = Ok(());
         let observer = |raft: &Raft, effects: &Effects| {
             result.record(effects);
+            if let Some(checks) = checks {
+                let step = CoreStep::new(Some((&self.before, &step.input)), raft, effects);
+                checks.check_core_step(&step);
+                self.produced.get_or_insert_default().extend(step.sent.into_iter().filter(is_never_joined));
+            }
             compared = match recorded {
                 RecordedOutcome::Panic => Err("the process panicked, but the core does not".into()),
                 RecordedOutcome::Digest(recorded) => compare(recorded, raft, effects, scratch),
@@ -266,6 +295,11 @@ impl StepResult {
             self.truncated_after = Some(self.truncated_after.map_or(left, |index| index.min(left)));
         }
     }
+}
+
+/// Returns whether the driver must send a message as it is, if at all.
+fn is_never_joined((_, message): &(NodeId, Message)) -> bool {
+    !matches!(message.body, Body::AppendEntries { .. })
 }
 
 /// Recovers a core from its disk, and compares the outcome with the recorded one.

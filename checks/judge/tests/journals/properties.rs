@@ -92,6 +92,7 @@ fn every_property_can_be_checked_at_its_moment() {
             When::Applied | When::Committed | When::Snapshot => matches!(property.check, Check::All(_)),
             When::Change => matches!(property.check, Check::One(_) | Check::Pair(_) | Check::All(_)),
             When::Replay => matches!(property.check, Check::NoPanic),
+            When::CoreStep => matches!(property.check, Check::Core(_)),
             When::Never(_) => true,
         };
         assert!(fits, "{} would never be checked", property.name);

@@ -157,7 +157,7 @@ fn violations_found_by_the_checker_are_found_in_journals() {
         let (Some(Weakening::Rule(rule)), Some(property)) = (setup.weakening, setup.focus) else { continue };
         // Skip worlds with leases, which need the model's clocks, and properties that validation does not
         // check.
-        if matches!(when(property), When::Never(_)) || setup.bounds.lease().is_some() {
+        if matches!(when(property), When::Never(_) | When::CoreStep) || setup.bounds.lease().is_some() {
             continue;
         }
         // The state machine of recorded servers is not durable by itself.

@@ -3,7 +3,7 @@
 use std::num::NonZero;
 
 use raftlab_checker::gallery;
-use raftlab_core::{Features, Limits, Rule, Span};
+use raftlab_core::{Features, Limits, Rule, Span, Time};
 use raftlab_model::Weakening;
 use raftlab_node::protocol::{FLAGS, Protocol, parse};
 use raftlab_node::wire::{self, ETHERNET_MTU};
@@ -52,7 +52,8 @@ pub struct Settings {
     /// Settings of the servers.
     pub spec: Spec,
     /// Links and disks: `--link-latency 100us..400us`, `--sync-latency 200us..700us`, `--link-bandwidth 125MB` and
-    /// `--disk-bandwidth 250MB` (per second), and `--reorder true` if datagrams overtake each other.
+    /// `--disk-bandwidth 250MB` (per second), and `--reorder true` if datagrams overtake each other. With `--buggify 20s`, rare events
+    /// are frequent for that long, and clients differ ([`raftlab_sim::buggify`]).
     pub durations: Durations,
     /// True if the clients of a load are pinned, so that every server receives requests all the time: `--pin-clients true`.
     /// A pinned client only writes or only reads, at one server and without retries. The last client is never pinned.
@@ -93,6 +94,7 @@ pub fn settings(flags: &[String]) -> Result<Settings, Failure> {
             "link-bandwidth" => bandwidth(value).map(|value| durations.link_bandwidth = value),
             "disk-bandwidth" => bandwidth(value).map(|value| durations.disk_bandwidth = value),
             "reorder" => parse(value, BOOL).map(|value| durations.reorders = value),
+            "buggify" => duration(value).map(|time| durations.buggify.until = Time(micros(time))),
             "pin-clients" => parse(value, BOOL).map(|value| pins_clients = value),
             "max-inputs" => parse(value, NUMBER).map(|value| inputs_max = NonZero::get(value)),
             name if FLAGS.iter().any(|(known, ..)| *known == name) => protocol.set(name, value),
@@ -107,6 +109,12 @@ pub fn settings(flags: &[String]) -> Result<Settings, Failure> {
     }
     let node = protocol.settings(0).map_err(|error| Failure::usage(error.to_string()))?;
     let (timing, disk_io, compaction) = (node.timing, node.disk_io, node.compaction);
+    let chunk_bytes_max = wire::limits(u16::MAX).chunk_bytes;
+    if let Some(bytes) = chunk_bytes.filter(|bytes| *bytes > chunk_bytes_max) {
+        return Err(Failure::usage(format!(
+            "invalid value '{bytes}' for '--chunk-bytes': a datagram holds at most {chunk_bytes_max}"
+        )));
+    }
     let usual = wire::limits(protocol.mtu.unwrap_or(ETHERNET_MTU));
     (limits.message_bytes, limits.chunk_bytes) =
         (usual.message_bytes, chunk_bytes.unwrap_or(usual.chunk_bytes));

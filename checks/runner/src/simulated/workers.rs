@@ -4,10 +4,16 @@ use raftlab_core::{NodeId, Span};
 use raftlab_judge::history::{Action, Operation, Outcome};
 use raftlab_node::kv::{Bytes, Operation as Done, Response};
 use raftlab_node::load::{Plan, Worker};
-use raftlab_sim::{ClientId, ClientRequest, ClientResponse, FinishedRequest, Simulation};
+use raftlab_sim::{ClientId, ClientRequest, ClientResponse, FinishedRequest, Habits, Simulation};
 
 /// Timeout of a request from a client that uses only one server.
 const BOUND_TIMEOUT: Span = Span(200_000);
+
+/// Timeout of a request from a patient client: longer than most faults last.
+const PATIENT_TIMEOUT: Span = Span(10_000_000);
+
+/// Sizes in bytes that the values of some clients have with `--buggify`: more than a sector, and more than a message.
+const UNUSUAL_VALUE_BYTES: [usize; 2] = [600, 1500];
 
 /// The clients of one or more loads.
 #[derive(Debug, Default)]
@@ -18,15 +24,17 @@ pub struct Workers(Vec<Connected>);
 struct Connected {
     worker: Worker,
     client: ClientId,
-    /// True if the client uses only one server. It then has no session, because a server that is leader for a moment
-    /// has no time to open one. And it does not retry, because it would miss that moment in its backoff.
-    has_one_server: bool,
+    /// Timeout of its requests, if it has no session. A server that is leader for a moment has no time to open one, and
+    /// a retry in a session would hide a wrong answer to the first attempt.
+    timeout_without_session: Option<Span>,
 }
 
 impl Workers {
     /// Starts the clients of a plan. If `only` is not empty, each client uses one of these servers and no other, and
     /// it either writes or reads: a client that waits for a write at a deposed leader would send it no reads. Only the
     /// last client looks for the leader, which may be a server that joins later.
+    ///
+    /// Otherwise, with `--buggify`, some clients have unusual habits or values.
     pub fn add(&mut self, simulation: &mut Simulation, plan: &Plan, only: &[NodeId]) {
         let clients = plan.clients.clone().count();
         let mut servers = only.iter().copied().cycle().take(clients.saturating_sub(1));
@@ -34,17 +42,30 @@ impl Workers {
         let (writing, reading) =
             (Plan { reads: (0, 1), ..plan.clone() }, Plan { reads: (1, 0), ..plan.clone() });
         let count = clients * writes as usize / (reads as usize + writes as usize);
-        let workers: Vec<_> = match only {
+        let is_mixed = only.is_empty() && simulation.physics().buggify.until.0 > 0;
+        let mut workers: Vec<_> = match only {
             [] => plan.workers(now).collect(),
             _ => writing.workers(now).take(count).chain(reading.workers(now).skip(count)).collect(),
         };
-        for worker in workers {
-            let only = servers.next();
-            let client = match only {
-                Some(server) => simulation.client_without_retries(server),
-                None => simulation.client(None),
+        for (worker, bytes) in workers.iter_mut().zip(UNUSUAL_VALUE_BYTES).filter(|_| is_mixed) {
+            worker.set_value_bytes(bytes);
+        }
+        for (at, worker) in workers.into_iter().enumerate() {
+            let (only, is_patient) = (servers.next(), is_mixed && at % 4 == 3);
+            // A pinned client would miss the moment of its server in a backoff.
+            let habits = Habits {
+                only,
+                never_retries: only.is_some(),
+                is_patient,
+                swaps_commands: is_mixed && at % 4 == 2,
             };
-            self.0.push(Connected { worker, client, has_one_server: only.is_some() });
+            let timeout_without_session =
+                only.map(|_| BOUND_TIMEOUT).or(is_patient.then_some(PATIENT_TIMEOUT));
+            self.0.push(Connected {
+                worker,
+                client: simulation.client_with(habits),
+                timeout_without_session,
+            });
         }
     }
 
@@ -65,16 +86,18 @@ impl Workers {
             self.0.iter_mut().filter(|connected| connected.worker.due_at_us().is_some_and(|due| due <= now))
         {
             let (key, action) = connected.worker.begin(now);
-            match request(key, action) {
-                request if !connected.has_one_server => simulation.request(connected.client, request),
-                ClientRequest::Execute(operation) => {
+            match (request(key, action), connected.timeout_without_session) {
+                (request, None) => simulation.request(connected.client, request),
+                (ClientRequest::Execute(operation), Some(timeout)) => {
                     simulation.request_with_timeout(
                         connected.client,
                         ClientRequest::ExecuteOnce(operation),
-                        BOUND_TIMEOUT,
+                        timeout,
                     );
                 }
-                request => simulation.request_with_timeout(connected.client, request, BOUND_TIMEOUT),
+                (request, Some(timeout)) => {
+                    simulation.request_with_timeout(connected.client, request, timeout);
+                }
             }
         }
     }

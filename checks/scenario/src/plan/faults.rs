@@ -58,10 +58,10 @@ impl Faults {
     /// cases, they are still in force when the next episode starts.
     fn episode(&mut self, pause_ms: u64) {
         self.wait(pause_ms / 4, pause_ms);
-        if self.reads_by_lease && self.random.one_in(2) {
+        if self.reads_by_lease && self.initial_voters > 1 && self.random.one_in(2) {
             return self.attack_lease();
         }
-        match self.random.below(14) {
+        match self.random.below(15) {
             0 | 1 => self.crash(),
             2 => {
                 let (server, ms) = (self.target(), self.random.between(50, 3000));
@@ -90,6 +90,7 @@ impl Faults {
                 self.add(Fault::FailWrite(server));
             }
             11 => self.lose_two_leaders(),
+            12 => self.hide_commits(),
             _ => self.change_membership(),
         }
         if self.random.one_in(2) {
@@ -182,7 +183,7 @@ impl Faults {
         self.wait(0, 50);
     }
 
-    /// Kills servers or cuts the power of their machines, one after another or all at once.
+    /// Kills or stops servers, or cuts the power of their machines, one after another or all at once.
     ///
     /// In a third of the cases the processes end by a kill or a failed write, restart, and then lose power together.
     /// What they read from the page cache and acknowledged has to survive that.
@@ -193,6 +194,7 @@ impl Faults {
             let fault = match (is_outage, self.random.one_in(2)) {
                 (true, true) => Fault::FailWrite(target),
                 (false, true) => Fault::CutPower(Some(target)),
+                (_, false) if self.random.one_in(4) => Fault::Stop(target),
                 (_, false) => Fault::Kill(target),
             };
             self.add(fault);
@@ -237,6 +239,18 @@ impl Faults {
         let is_killed = self.random.one_in(2);
         self.add(if is_killed { Fault::Kill(Target::Leader) } else { Fault::Isolate(Target::Leader) });
         self.wait(500, 3000);
+        self.repair();
+    }
+
+    /// Drops the replies to a leader, and then isolates it. Its successor commits entries that its clients still wait for.
+    fn hide_commits(&mut self) {
+        for from in self.servers().map(Target::Server) {
+            let fault = LinkFault { drop: 1.0, ..LinkFault::default() };
+            self.add(Fault::Link { from, to: Target::Leader, fault, is_one_way: true });
+        }
+        self.wait(50, 300);
+        self.add(Fault::Isolate(Target::Leader));
+        self.wait(1000, 4000);
         self.repair();
     }
 

@@ -51,6 +51,11 @@ struct State {
     has_failed: bool,
     /// True if syncs do nothing, but report success.
     skips_syncs: bool,
+    /// True if every write finds the disk full.
+    is_full: bool,
+    /// Number of the operation before which `copy` is made.
+    copies_before: u64,
+    copy: Option<Box<State>>,
 }
 
 /// State of a file creation, rename or removal: whether it has reached the disk.
@@ -134,6 +139,21 @@ impl MemoryDisk {
         self.0.lock().skips_syncs = skips;
     }
 
+    /// Sets whether every write to a file finds the disk [full](Fault::Full).
+    pub fn set_full(&self, is_full: bool) {
+        self.0.lock().is_full = is_full;
+    }
+
+    /// Runs `work`, and returns its result with a copy of the disk from before its operation with this number, counted
+    /// from 1. There is no copy if it has fewer operations.
+    pub fn copy_during<T>(&self, operation: u64, work: impl FnOnce() -> T) -> (T, Option<MemoryDisk>) {
+        let before = self.operations() + operation;
+        self.0.lock().copies_before = before;
+        let (result, mut state) = (work(), self.0.lock());
+        state.copies_before = 0;
+        (result, state.copy.take().map(|copy| MemoryDisk::of(*copy)))
+    }
+
     /// Returns the number of writes, syncs and name changes so far.
     pub fn operations(&self) -> u64 {
         self.0.lock().operations
@@ -159,6 +179,9 @@ impl MemoryDisk {
         let mut state = self.0.lock();
         state.operations += 1;
         let now = state.operations;
+        if now == state.copies_before {
+            state.copy = Some(Box::new(State { copies_before: 0, ..state.clone() }));
+        }
         let fault = state.fault.filter(|(at, _)| *at == now).map(|(_, fault)| fault);
         state.has_failed |= fault.is_some();
         (state, fault)
@@ -328,6 +351,7 @@ impl Disk for MemoryDisk {
 impl File for MemoryFile {
     fn write_at(&mut self, offset: u64, bytes: &[u8]) -> io::Result<()> {
         let (mut state, fault) = self.disk.operation();
+        let fault = fault.or(state.is_full.then_some(Fault::Full));
         let offset = usize::try_from(offset).map_err(io::Error::other)?;
         let written = match fault {
             None => bytes,

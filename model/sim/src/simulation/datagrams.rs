@@ -6,11 +6,12 @@ use raftlab_core::{Body, Message, NodeId, Span};
 use raftlab_node::amnesia::Claims;
 use raftlab_node::chaos::{Delivery, Fault, FaultCounters};
 use raftlab_node::traffic::Kind;
-use raftlab_node::wire::{self, Header, Received};
+use raftlab_node::wire::{self, Codec, Header, Key, Received};
 use raftlab_units::micros;
 
 use super::{Scheduled, Simulation};
-use crate::server::Server;
+use crate::buggify::{ENCODED_MESSAGE, LATE_DUPLICATE};
+use crate::server::{CLUSTER, Server};
 
 /// Payload of one IPv4 packet on Ethernet, in bytes.
 const PACKET_BYTES: usize = 1480;
@@ -25,6 +26,15 @@ fn delivery(server: &Server, to: NodeId, bytes: usize) -> Delivery {
         return Delivery::Lost;
     }
     first
+}
+
+/// Asserts that `to` would decode what was sent.
+fn assert_survives_encoding(sent: &Received, to: NodeId) {
+    let [sender, receiver] =
+        [sent.from, to].map(|id| Codec::new(CLUSTER, id, sent.incarnation, Key::new([0; 32])));
+    let mut bytes = Vec::new();
+    sender.encode(to, sent.header, sent.message.as_ref(), &mut bytes);
+    assert_eq!(receiver.decode(&bytes).as_ref(), Ok(sent), "a message changes on its way to {to}");
 }
 
 impl Simulation {
@@ -42,6 +52,15 @@ impl Simulation {
         }
         let (incarnation, header) = (server.incarnations, server.traffic.next(to, claims, self.now.0));
         let bytes = wire::length(incarnation, &header, message);
+        if bytes > wire::DATAGRAM_BYTES_MAX {
+            return server.traffic.unsent();
+        }
+        if self.physics.buggify.draw(ENCODED_MESSAGE, self.now, &mut self.rng).is_some() {
+            assert_survives_encoding(
+                &Received { from, incarnation, header, message: Some(message.clone()) },
+                to,
+            );
+        }
         let delays = match delivery(server, to, bytes) {
             Delivery::Lost => return,
             Delivery::Immediate => vec![Duration::ZERO],
@@ -52,7 +71,11 @@ impl Simulation {
             let wire = self.wires.entry((from, to)).or_default();
             let Some(at) = wire.carry(bytes as u64, self.now, &self.physics, &mut self.rng) else { continue };
             let received = Box::new(Received { from, incarnation, header, message: Some(message.clone()) });
-            self.queue.push(at.after(Span(micros(delay))), Scheduled::Datagram { to, received });
+            let at = at.after(Span(micros(delay)));
+            if let Some(late) = self.physics.buggify.draw(LATE_DUPLICATE, self.now, &mut self.rng) {
+                self.queue.push(at.after(late), Scheduled::Datagram { to, received: received.clone() });
+            }
+            self.queue.push(at, Scheduled::Datagram { to, received });
         }
     }
 

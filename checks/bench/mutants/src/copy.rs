@@ -93,7 +93,7 @@ fn write_core<'a>(src: &Path, sources: &'a [Source], mutants: &[Mutant]) -> Resu
             let allowed = "#![allow(arithmetic_overflow, unconditional_panic, warnings)]";
             file.text = file.text.replace("#![no_std]", allowed) + "\nmod mutant;\n";
         }
-        fs::write(src.join(&source.name), &file.text)?;
+        source.write(src, &file.text)?;
         files.push((source.name.as_str(), file));
     }
     Ok(files)
@@ -123,7 +123,7 @@ fn blamed(message: &Value, files: &[(&str, Mutated)]) -> Option<Part> {
     let mut spans: Vec<&Value> = message["spans"].as_array()?.iter().collect();
     spans.sort_by_key(|span| span["is_primary"] != true);
     spans.into_iter().find_map(|span| {
-        let name = Path::new(span["file_name"].as_str()?).file_name()?;
+        let (_, name) = span["file_name"].as_str()?.rsplit_once("core/src/")?;
         let (_, file) = files.iter().find(|(known, _)| name == *known)?;
         file.part_at(usize::try_from(span["byte_start"].as_u64()?).ok()?)
     })

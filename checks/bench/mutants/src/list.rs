@@ -20,8 +20,9 @@ use crate::macros::without_macros;
 /// Version of `cargo-mutants`. Another version may list other mutants, so the same seed would select another sample.
 const VERSION: &str = "27.1.0";
 
-/// Files that only checkers use. They are no part of the core that runs in production.
-const CHECKER_FILES: [&str; 3] = ["rename.rs", "rule.rs", "weaken.rs"];
+/// Files without mutants: three that only checkers use, and the durations of timers, which the model never computes. Its
+/// timers fire at any time.
+const SKIPPED_FILES: [&str; 4] = ["rename.rs", "rule.rs", "weaken.rs", "driver/timers.rs"];
 
 /// Operators of conditions.
 const CONDITIONS: [&str; 8] = ["==", "!=", "<", ">", "<=", ">=", "&&", "||"];
@@ -36,7 +37,7 @@ pub struct Mutant {
     pub number: usize,
     /// Function, change, and the code around it. Stays the same when lines move.
     pub name: String,
-    /// File name in `impl/core/src`.
+    /// Path in `impl/core/src`.
     pub file: String,
     /// Line, counted from 1.
     pub line: usize,
@@ -61,7 +62,7 @@ pub struct Expression {
 
 /// A source file of the core.
 pub struct Source {
-    /// File name.
+    /// Path in `impl/core/src`.
     pub name: String,
     /// Text.
     pub text: String,
@@ -99,18 +100,30 @@ struct Position {
     column: usize,
 }
 
-/// Reads the source files in `dir`, in alphabetical order.
+/// Reads the source files in `dir` and its subdirectories, in alphabetical order.
 pub fn sources(dir: &Path) -> Result<Vec<Source>> {
-    let mut sources = Vec::new();
-    for entry in fs::read_dir(dir).with_context(|| dir.display().to_string())? {
-        let path = entry?.path();
-        let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+    let (mut sources, mut paths) = (Vec::new(), vec![dir.to_path_buf()]);
+    while let Some(path) = paths.pop() {
+        if let Ok(entries) = fs::read_dir(&path) {
+            paths.extend(entries.flatten().map(|entry| entry.path()));
+            continue;
+        }
+        let name = path.strip_prefix(dir)?.to_string_lossy().into_owned();
         let text = fs::read_to_string(&path).with_context(|| path.display().to_string())?;
         let plain = without_macros(&text).with_context(|| path.display().to_string())?;
         sources.push(Source { name, text, plain });
     }
     sources.sort_by(|one, other| one.name.cmp(&other.name));
     Ok(sources)
+}
+
+impl Source {
+    /// Writes `text` in place of this file into another directory of sources.
+    pub fn write(&self, dir: &Path, text: &str) -> Result<()> {
+        let path = dir.join(&self.name);
+        fs::create_dir_all(path.parent().unwrap_or(dir))?;
+        fs::write(&path, text).with_context(|| path.display().to_string())
+    }
 }
 
 /// Returns all mutants of these files, in the order of `cargo-mutants`. `dir` is for temporary files and for the tool
@@ -120,7 +133,7 @@ pub fn sources(dir: &Path) -> Result<Vec<Source>> {
 pub fn mutants(sources: &[Source], dir: &Path) -> Result<Vec<Mutant>> {
     let mut mutants = Vec::new();
     let listed = listed(sources, dir)?;
-    for source in sources.iter().filter(|source| !CHECKER_FILES.contains(&source.name.as_str())) {
+    for source in sources.iter().filter(|source| !SKIPPED_FILES.contains(&source.name.as_str())) {
         let mut expressions = Expressions::default();
         visit_file(&mut expressions, &syn::parse_file(&source.plain)?);
         let path = format!("src/{}", source.name);
@@ -137,7 +150,7 @@ fn listed(sources: &[Source], dir: &Path) -> Result<Vec<Listed>> {
     fs::create_dir_all(package.join("src"))?;
     fs::write(package.join("Cargo.toml"), "[workspace]\n[package]\nname = \"core\"\nedition = \"2024\"\n")?;
     for source in sources {
-        fs::write(package.join("src").join(&source.name), &source.plain)?;
+        source.write(&package.join("src"), &source.plain)?;
     }
     let mut list = Command::new(cargo_mutants(dir)?);
     list.args(["mutants", "--list", "--json", "--no-config", "--dir"]).arg(&package);

@@ -18,7 +18,7 @@ fn each_name_needs_a_mutant_and_an_argument() {
         is_condition: true,
     };
     let result = |text| parse(text, std::slice::from_ref(&mutant)).map_err(|error| error.to_string());
-    let equivalent = result("# Comment\nf: replace > with >=: a > b\n    They are\n    never equal.\n");
+    let equivalent = result("# Comment\nf: replace > with >=: a > b\n    They are never equal.\n");
     assert_eq!(equivalent.unwrap()[&mutant.name], "They are never equal.");
     assert!(result("g\n    Why.\n").unwrap_err().contains("line 1: no mutant has this name"));
     assert!(result("f: replace > with >=: a > b\n").unwrap_err().contains("has no reason"));

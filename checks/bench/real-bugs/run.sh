@@ -1,0 +1,54 @@
+#!/usr/bin/env bash
+# Puts real bugs of other implementations into a copy of the last commit, and prints what catches each.
+set -euo pipefail
+
+usage() {
+    cat <<'END'
+Usage: run.sh ROUND [BUG...]
+
+  ROUND   1 or 2
+  BUG     number of a bug in README.md, 1 to 30; all if absent
+
+The build takes about ten minutes, and each bug that nothing catches three more.
+END
+}
+
+here=$(cd "$(dirname "$0")" && pwd)
+# shellcheck source=checks/bench/common.sh
+source "$here/../common.sh"
+
+case ${1-} in --help | -h) usage; exit 0 ;; esac
+round=$(number ROUND "${1-}" 1 2)
+shift
+bugs=()
+for bug in "$@"; do bugs+=("$(number BUG "$bug" 1 30)"); done
+((${#bugs[@]})) || bugs=({1..30})
+
+root=$(cd "$here/../../.." && pwd)
+copy=$root/target/real-bugs/round-$round
+export CARGO_TARGET_DIR=$root/target/real-bugs/target
+rm -rf "$copy"
+git clone --quiet "$root" "$copy"
+cd "$copy"
+git apply --3way --quiet "$here/round-$round.patch"
+cargo build --quiet --bin check --bin raftlab
+
+harm() { cargo test --quiet -p raftlab-node --test main "real_bugs::bug_$1" >/dev/null 2>&1; }
+harm '' || { echo "the tests fail without any bug: run \`cargo test -p raftlab-node real_bugs\` in $copy" >&2; exit 70; }
+
+# violates PROGRAM ARGUMENT...: whether it ends with the verdict VIOLATED.
+violates() {
+    local exit=0
+    "$CARGO_TARGET_DIR/debug/$1" "${@:2}" --quiet >/dev/null 2>&1 || exit=$?
+    ((exit == 12))
+}
+
+for bug in "${bugs[@]}"; do
+    export BUG=$bug
+    if harm "$(printf %02d "$bug")"; then result='does no harm in its test'
+    elif violates raftlab random --seeds 300 --seed 1 --no-shrink; then result=random
+    elif violates check run all; then result=check
+    else result=missed
+    fi
+    printf '%2d  %s\n' "$bug" "$result"
+done

@@ -1,15 +1,16 @@
 //! The reductions hide nothing: compared with the full search, they reach the same servers and find the same violations.
 
 use std::collections::{HashMap, HashSet};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::{LazyLock, Mutex};
 
 use raftlab_checker::catalogue::CHECKS;
 use raftlab_checker::gallery;
 use raftlab_checker::search::{Plan, SearchResult, search};
 use raftlab_core::{Body, Message, NodeId, Rule, Term};
-use raftlab_explorer::{Error, Reductions, explore};
+use raftlab_explorer::{Error, Reductions, System, explore};
 use raftlab_model::{
-    Bounds, Event, Property, RaftModel, Seen, Server, ServerActor, Setup, Weakening, Witness,
+    Bounds, Event, Property, RaftModel, Seen, Server, ServerActor, Setup, Weakening, Witness, actor_id,
 };
 use raftlab_viewer::Verdict;
 
@@ -118,6 +119,68 @@ fn term_order_reaches_the_same_servers_apart_from_their_past(share: Share) {
     assert!(compared > 0);
 }
 long_test!(term_order_reaches_the_same_servers_apart_from_their_past);
+
+/// The states of single servers that a search has reached.
+static SERVERS: LazyLock<Mutex<HashSet<Server>>> = LazyLock::new(Mutex::default);
+
+/// Like [`RECORDER`], but it is shown each state of a server only once. That is fast enough for large worlds.
+static SERVER_RECORDER: Witness = Witness {
+    name: "recorder",
+    seen: Seen::One(|server| {
+        SERVERS.lock().unwrap().insert(server.clone());
+        false
+    }),
+};
+
+/// Searches with symmetry, and returns the result with the states of single servers.
+fn servers_reached(setup: &Setup, plan: &Plan) -> (SearchResult, HashSet<Server>) {
+    static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
+    let _turn = ONE_AT_A_TIME.lock();
+    let setup = Setup { witnesses: [&setup.witnesses[..], &[&SERVER_RECORDER]].concat(), ..setup.clone() };
+    let result = search("", setup, plan, &|_| ()).expect("a search");
+    (result, std::mem::take(&mut SERVERS.lock().unwrap()))
+}
+
+/// Returns the same hash for servers that differ only in names.
+fn nameless(model: &RaftModel, server: &Server) -> u64 {
+    let (id, hasher) = (actor_id(server.raft().id()), BuildHasherDefault::<DefaultHasher>::default());
+    let renamed = model.symmetries().into_iter().map(|by| model.permute_state(id, server, &by));
+    renamed.map(|server| hasher.hash_one(server)).min().expect("the identity is a symmetry")
+}
+
+/// The two tests above compare whole clusters. This one compares single servers, in every world that the full search finishes.
+fn large_worlds_have_the_same_verdicts_and_servers(share: Share) {
+    let max_states = Some(if share == Share::All { 30_000_000 } else { STATES_MAX });
+    let (mut compared, mut in_term_order) = (0, 0);
+    for setup in share.of_many(setups()) {
+        let (bounds, model) = (&setup.bounds, RaftModel::new(setup.clone()));
+        let plan = Plan { max_states, threads: 2, ..Plan::default() };
+        let (full, expected) = servers_reached(&setup, &plan);
+        if !full.is_complete() {
+            println!("too large for the full search: {bounds}");
+            continue;
+        }
+        let (reduced, servers) = servers_reached(&setup, &Plan { reductions: Reductions::ALL, ..plan });
+        assert_eq!(verdicts(&reduced), verdicts(&full), "{bounds}");
+        // Term order forgets a server's past, and may tell it of a later term than any message has.
+        let has_order = reduced.report.reductions.term_order;
+        let view = |servers: &HashSet<Server>, highest: u64| {
+            let each = servers.iter().flat_map(|server| (0..=highest).map(move |term| (server, Term(term))));
+            let seen = |(server, term)| {
+                if has_order { entered(server, term, bounds) } else { Server::clone(server) }
+            };
+            each.map(seen).map(|server| nameless(&model, &server)).collect::<HashSet<_>>()
+        };
+        let (real, found) = (view(&expected, 0), view(&servers, 0));
+        assert!(!real.is_empty() && real.is_subset(&found), "a server state is lost in {bounds}");
+        let allowed = if has_order { view(&expected, bounds.max_term) } else { real };
+        assert!(found.is_subset(&allowed), "a server state is added in {bounds}");
+        (compared, in_term_order) = (compared + 1, in_term_order + usize::from(has_order));
+    }
+    println!("{compared} worlds were compared, {in_term_order} of them in term order");
+    assert!(compared > 0);
+}
+long_test!(large_worlds_have_the_same_verdicts_and_servers);
 
 /// A core that breaks a premise may end the search with an error. It must never pass.
 fn every_counterexample_of_the_gallery_is_found(share: Share) {

@@ -6,7 +6,7 @@
 //! |---|---|
 //! | `adapter/armed.rs` | the events that can happen to a server |
 //! | `adapter/host.rs` | the host around the core's `Driver`: disk, network and state machine |
-//! | `adapter/mail.rs` | what the driver may do to messages |
+//! | `adapter/outgoing.rs` | what the driver may do to messages |
 //! | `adapter/faults.rs` | crashes, restarts and other faults |
 //! | `adapter/actor.rs` | the conversion to stateright's types |
 
@@ -14,7 +14,7 @@ mod actor;
 mod armed;
 mod faults;
 mod host;
-mod mail;
+mod outgoing;
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -177,8 +177,8 @@ impl ServerActor {
     /// Returns a violation of [`NO_GROWTH`](property::NO_GROWTH) if `event` has made a number of the server so large
     /// that only an endless repetition can explain it.
     ///
-    /// The limits are higher than what any correct server needs: a no-op and one more entry in each term, and two
-    /// rounds of heartbeats for each cause.
+    /// The limits are higher than what any correct server needs: a no-op and one more entry in each term, two rounds of
+    /// heartbeats for each cause, and one more term for each change, in which a removed leader may hand over.
     fn endless_growth(&self, server: &Server, event: &Event) -> Option<StepViolation> {
         let (raft, bounds) = (server.raft(), &self.bounds);
         let rounds = 2 * [1, bounds.max_reads, bounds.max_heartbeats, bounds.max_retries]
@@ -186,7 +186,7 @@ impl ServerActor {
             .iter()
             .sum::<u64>();
         let sizes = [
-            ("term", raft.term().0, bounds.max_term + 1),
+            ("term", raft.term().0, bounds.max_term + 1 + u64::from(bounds.max_config_changes)),
             ("log", raft.log().last().index.0, bounds.max_index().0 + bounds.max_term),
             ("number of heartbeat rounds", raft.reads().map_or(0, |reads| reads.round.0), rounds),
         ];

@@ -92,7 +92,6 @@ impl Kind {
             ActorModelAction::Timeout(_, Tick::Store) => Kind::Store,
             ActorModelAction::Timeout(_, Tick::FailSnapshot) => Kind::FailSnapshot,
             ActorModelAction::Timeout(_, Tick::Group) => Kind::Group,
-
             ActorModelAction::Timeout(_, Tick::Contact) => Kind::Contact,
             ActorModelAction::Timeout(_, Tick::Quorum) => Kind::Quorum,
             ActorModelAction::Timeout(_, Tick::Transfer(_)) => Kind::Transfer,
@@ -136,11 +135,10 @@ impl Kind {
             Kind::Resend => bounds.max_resends > 0,
             Kind::Sync => bounds.disk == Disk::Buffered,
             Kind::Crash => bounds.max_crashes > 0,
-            Kind::Announce => bounds.max_announcements > 0,
             Kind::FailSnapshot => bounds.max_failed_snapshots > 0,
             Kind::Group => bounds.max_groups > 0,
-            // Not every world with snapshots sends one.
-            Kind::Store | Kind::Grant | Kind::Fault => false,
+            // Not every world with snapshots sends one, and a core that announces commits at once needs no timer for it.
+            Kind::Store | Kind::Announce | Kind::Grant | Kind::Fault => false,
         }
     }
 }

@@ -5,6 +5,7 @@
 mod causes;
 mod compaction;
 mod flow;
+mod impossible;
 mod interface;
 mod liveness;
 mod membership;

@@ -39,10 +39,10 @@ pub const LATE_DUPLICATE: Rare = Rare(50, 2000);
 pub const ENCODED_MESSAGE: Rare = Rare(20, 0);
 /// The process or the machine crashes during recovery, and starts again.
 pub const INTERRUPTED_START: Rare = Rare(3, 0);
-/// A power cut and a recovery are tried on a copy of the disk, during a write that only appends.
-pub const TRIAL_OF_APPEND: Rare = Rare(400, 0);
-/// The same during a write that removes entries, and after old snapshots were removed.
-pub const TRIAL_OF_REMOVAL: Rare = Rare(8, 0);
+/// During a write that only appends, a copy of the disk loses power, to test that the server could recover from it.
+pub const TEST_CUT_IN_APPEND: Rare = Rare(400, 0);
+/// The same test when data is removed: during a write that removes entries, and after old snapshots were deleted.
+pub const TEST_CUT_IN_REMOVAL: Rare = Rare(8, 0);
 
 impl Buggify {
     /// Returns the duration of an event if it happens now. Short durations are more likely than long ones.

@@ -123,12 +123,12 @@ struct Client {
     retry: Retry,
     session: Option<(SessionId, u64)>,
     in_progress: Option<InProgress>,
-    habits: Habits,
+    options: ClientOptions,
 }
 
 /// Ways in which a client differs from the real client library, as other programs may.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Habits {
+pub struct ClientOptions {
     /// The only server that this client uses, if restricted to one.
     pub only: Option<NodeId>,
     /// True if the first failed attempt ends a request.
@@ -175,9 +175,9 @@ impl ClientRequest {
 
 impl Clients {
     /// Adds a client.
-    pub fn add(&mut self, habits: Habits) -> ClientId {
+    pub fn add(&mut self, options: ClientOptions) -> ClientId {
         let id = ClientId(self.all.len() as u64 + 1);
-        self.all.insert(id, Client { habits, ..Client::default() });
+        self.all.insert(id, Client { options, ..Client::default() });
         id
     }
 
@@ -242,7 +242,7 @@ impl Clients {
 impl Client {
     fn ask(&mut self, servers: &[NodeId], now: Time) -> NextStep {
         let server =
-            self.habits.only.or_else(|| servers.get(self.retry.server() % servers.len().max(1)).copied());
+            self.options.only.or_else(|| servers.get(self.retry.server() % servers.len().max(1)).copied());
         let (Some(server), Some(request)) = (server, &mut self.in_progress) else { return NextStep::Nothing };
         let ask = match &request.request {
             ClientRequest::Get(key) => node::Request::Get(key.clone()),
@@ -262,7 +262,7 @@ impl Client {
                         *next += 1;
                         *next
                     });
-                    let (sequence, unanswered) = match (self.habits.swaps_commands, sequence % 2) {
+                    let (sequence, unanswered) = match (self.options.swaps_commands, sequence % 2) {
                         (false, _) => (Sequence(sequence), Sequence(sequence)),
                         (true, 1) => (Sequence(sequence + 1), Sequence(sequence)),
                         (true, _) => (Sequence(sequence - 1), Sequence(sequence - 1)),
@@ -275,8 +275,8 @@ impl Client {
         // A configuration change or transfer is slow, so one attempt may use the whole timeout of the request.
         let is_change = request.request.reconfigures();
         let deadline = self.retry.deadline();
-        let has_no_other = self.habits.only.is_some() && servers.len() == 1;
-        let timeout_at = if is_change || has_no_other || self.habits.is_patient {
+        let has_no_other = self.options.only.is_some() && servers.len() == 1;
+        let timeout_at = if is_change || has_no_other || self.options.is_patient {
             deadline
         } else {
             deadline.min(now.after(ATTEMPT_TIMEOUT))
@@ -320,14 +320,14 @@ impl Client {
         request.last_failure = last_failure;
         let may_be_done = may_be_done && is_change && !is_opening;
         // Without a session, a request that may have taken effect is not retried.
-        let is_final =
-            self.habits.never_retries || may_be_done && !matches!(request.request, ClientRequest::Execute(_));
+        let is_final = self.options.never_retries
+            || may_be_done && !matches!(request.request, ClientRequest::Execute(_));
         let next = match leader.and_then(|leader| servers.iter().position(|known| *known == leader)) {
             Some(position) => NextServer::Leader(position),
             None if matches!(result, AttemptResult::Busy) => NextServer::Overloaded,
             None => NextServer::Following,
         };
-        let known = if self.habits.only.is_some() { 1 } else { servers.len() };
+        let known = if self.options.only.is_some() { 1 } else { servers.len() };
         let step = self.retry.fail(FailedAttempt { may_be_done, is_final, next }, known, now, rng);
         self.take_step(id, step, servers, now)
     }

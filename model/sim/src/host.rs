@@ -163,7 +163,7 @@ impl Host {
 
     /// Finishes the writes in progress, and asserts that the server would have survived a power cut before their disk
     /// operation with this number, or after the last one.
-    pub(crate) fn finish_with_trial(
+    pub(crate) fn finish_with_test_cut(
         &mut self,
         now: Time,
         operation: u64,

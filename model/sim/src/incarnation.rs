@@ -27,7 +27,7 @@ use rand_chacha::rand_core::RngCore;
 
 use crate::buggify::{
     LATE_TURN, NO_ROOM_FOR_CHUNK, NO_ROOM_FOR_SNAPSHOT, SLOW_APPLY, SLOW_CHUNK, SLOW_SNAPSHOT,
-    TRIAL_OF_APPEND, TRIAL_OF_REMOVAL,
+    TEST_CUT_IN_APPEND, TEST_CUT_IN_REMOVAL,
 };
 use crate::client::ClientId;
 use crate::host::{EndError, Host};
@@ -265,11 +265,11 @@ impl Incarnation {
     ) -> Result<(), EndError> {
         if let Some(Writing { since, .. }) = self.writing.take_if(|writing| writing.is_done) {
             disk.syncs.note(Duration::from_micros(now.0 - since.0));
-            let trial = if self.host.removes_entries() { TRIAL_OF_REMOVAL } else { TRIAL_OF_APPEND };
-            if disk.physics.buggify.draw(trial, now, rng).is_some() {
+            let test = if self.host.removes_entries() { TEST_CUT_IN_REMOVAL } else { TEST_CUT_IN_APPEND };
+            if disk.physics.buggify.draw(test, now, rng).is_some() {
                 // An append has two operations, and a checkpoint up to a dozen.
                 let operation = 1 + u64::from((rng.next_u32() % 16) >> (rng.next_u32() % 4));
-                self.host.finish_with_trial(local, operation, || rng.next_u32() & 1 == 0)?;
+                self.host.finish_with_test_cut(local, operation, || rng.next_u32() & 1 == 0)?;
             } else {
                 self.host.finish(local)?;
             }
@@ -434,7 +434,7 @@ impl Incarnation {
         self.host.disk().set_full(false);
         let (mut took, input) = match result? {
             ControlFlow::Break(Done::Nothing) => {
-                if physics.buggify.draw(TRIAL_OF_REMOVAL, now, rng).is_some() {
+                if physics.buggify.draw(TEST_CUT_IN_REMOVAL, now, rng).is_some() {
                     self.host.assert_recoverable(|| rng.next_u32() & 1 == 0);
                 }
                 return Ok(());
@@ -484,7 +484,7 @@ impl Incarnation {
         self.host.node.driver().accepts_input()
     }
 
-    /// Returns the true time at which the next timer fires, or the state machine goes on.
+    /// Returns the true time of the server's next work: a timer fires, or a delayed state machine applies entries again.
     pub fn next_wake(&self, clock: &Clock, now: Time) -> Option<Time> {
         let node = self.takes_input().then_some(&self.host.node)?;
         let applies = (node.next_due() == Some(Time(0))).then_some(self.applies_from.max(now));

@@ -63,7 +63,7 @@ pub mod server;
 pub mod simulation;
 mod watch;
 
-pub use self::client::{ClientId, ClientRequest, ClientResponse, FinishedRequest, Habits};
+pub use self::client::{ClientId, ClientOptions, ClientRequest, ClientResponse, FinishedRequest};
 pub use self::host::Host;
 pub use self::host_bugs::{HostBugs, NoBugs};
 pub use self::physics::{Bandwidth, Durations, Latency};

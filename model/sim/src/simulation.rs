@@ -25,7 +25,8 @@ use rand_chacha::rand_core::{RngCore, SeedableRng};
 use self::network::Wire;
 use crate::buggify::INTERRUPTED_START;
 use crate::client::{
-    AttemptResult, ClientId, ClientRequest, Clients, FinishedRequest, Habits, NextStep, REQUEST_TIMEOUT,
+    AttemptResult, ClientId, ClientOptions, ClientRequest, Clients, FinishedRequest, NextStep,
+    REQUEST_TIMEOUT,
 };
 use crate::host::StartError;
 use crate::host_bugs::{HostBugs, NoBugs};
@@ -244,12 +245,12 @@ impl Simulation {
 
     /// Adds a client. If `only` is given, it sends its requests to that server and no other.
     pub fn client(&mut self, only: Option<NodeId>) -> ClientId {
-        self.clients.add(Habits { only, ..Habits::default() })
+        self.clients.add(ClientOptions { only, ..ClientOptions::default() })
     }
 
     /// Adds a client that differs from the real client library.
-    pub fn client_with(&mut self, habits: Habits) -> ClientId {
-        self.clients.add(habits)
+    pub fn client_with(&mut self, options: ClientOptions) -> ClientId {
+        self.clients.add(options)
     }
 
     /// Returns whether the client is waiting for a response.

@@ -4,7 +4,7 @@ use raftlab_core::{NodeId, Span};
 use raftlab_judge::history::{Action, Operation, Outcome};
 use raftlab_node::kv::{Bytes, Operation as Done, Response};
 use raftlab_node::load::{Plan, Worker};
-use raftlab_sim::{ClientId, ClientRequest, ClientResponse, FinishedRequest, Habits, Simulation};
+use raftlab_sim::{ClientId, ClientOptions, ClientRequest, ClientResponse, FinishedRequest, Simulation};
 
 /// Timeout of a request from a client that uses only one server.
 const BOUND_TIMEOUT: Span = Span(200_000);
@@ -34,7 +34,7 @@ impl Workers {
     /// it either writes or reads: a client that waits for a write at a deposed leader would send it no reads. Only the
     /// last client looks for the leader, which may be a server that joins later.
     ///
-    /// Otherwise, with `--buggify`, some clients have unusual habits or values.
+    /// Otherwise, with `--buggify`, some clients have unusual options or values.
     pub fn add(&mut self, simulation: &mut Simulation, plan: &Plan, only: &[NodeId]) {
         let clients = plan.clients.clone().count();
         let mut servers = only.iter().copied().cycle().take(clients.saturating_sub(1));
@@ -53,7 +53,7 @@ impl Workers {
         for (at, worker) in workers.into_iter().enumerate() {
             let (only, is_patient) = (servers.next(), is_mixed && at % 4 == 3);
             // A pinned client would miss the moment of its server in a backoff.
-            let habits = Habits {
+            let options = ClientOptions {
                 only,
                 never_retries: only.is_some(),
                 is_patient,
@@ -63,7 +63,7 @@ impl Workers {
                 only.map(|_| BOUND_TIMEOUT).or(is_patient.then_some(PATIENT_TIMEOUT));
             self.0.push(Connected {
                 worker,
-                client: simulation.client_with(habits),
+                client: simulation.client_with(options),
                 timeout_without_session,
             });
         }

@@ -14,9 +14,9 @@
 //! | three servers, one term | each feature; each pair without transfers | each pair with transfers, which need two terms | a follower can lag while the others commit |
 //! | four servers, one term | each feature | each pair | a majority of an even number is more than half |
 //!
-//! Worlds also test liveness, with the schedules of their features. That rules out symmetry, so three and four servers
-//! do it only with one feature, and four not in the quick tier. Worlds of four servers that are
-//! too large for the deep tier are in the long one.
+//! Worlds also test liveness, with the schedules of their features. That rules out symmetry, and runs a cluster from every
+//! state. So where it makes a world too large, the world is there twice: without liveness as in the table, and with it in a
+//! later tier. The long tier also has the worlds of four servers that are too large for the deep one.
 //!
 //! To add a feature, add its row.
 
@@ -27,7 +27,7 @@ use raftlab_model::{Bounds, Disk, Seen, Server, Witness};
 
 #[allow(clippy::wildcard_imports, reason = "the table uses most liveness properties")]
 use super::liveness::*;
-use super::{Check, Scope, Tier};
+use super::{Check, Scope};
 
 /// A feature of Raft or of its environment.
 #[derive(Debug)]
@@ -60,10 +60,13 @@ pub const SIZES: [usize; 4] = [1, 2, 3, 4];
 /// A lease of one tick. It is just safe if clocks differ by at most one tick.
 const LEASE: Lease = Lease { promise: Span(3), drift: Span(2) };
 
-/// Number of features at the start of [`FEATURES`] that add few states to a world.
-const SMALL: usize = 5;
+/// Features that every world of one server has.
+const OF_SOLE_SERVER: [&str; 3] = ["commands", "restarts", "slow disk"];
 
-/// All features. The first three are in every world of one server.
+/// Features that add few states to a world.
+const SMALL: [&str; 5] = ["commands", "restarts", "slow disk", "pre-vote", "check-quorum"];
+
+/// All features.
 pub const FEATURES: &[Feature] = &[
     Feature {
         name: "commands",
@@ -214,29 +217,33 @@ struct Meeting {
     servers: usize,
     /// Features, in the order of [`FEATURES`].
     features: Vec<&'static Feature>,
+    /// True if liveness is tested too.
+    has_liveness: bool,
 }
 
 /// Returns the generated worlds of the quick tier, in their order in the check `features`.
 fn pairs() -> Vec<Meeting> {
-    let of_three = meetings(3, 2).into_iter().filter(|meeting| !meeting.has_transfers()).collect();
-    [of_sole_server(1), meetings(2, 2), of_three, meetings(3, 1), meetings(4, 1)].concat()
+    let of_three = meetings(3, 2).into_iter().filter(|meeting| !meeting.has("transfers")).collect();
+    let (of_two, alone) = (live(meetings(2, 2)), live(meetings(3, 1)));
+    [of_sole_server(1), of_two, of_three, alone, meetings(4, 1)].concat()
 }
 
-/// Returns the generated worlds of the deep and the long tier: each three features, and each two with each size that [`pairs`] lacks.
+/// Returns each three features, and each two with each size that [`pairs`] lacks.
 fn triples() -> Vec<Meeting> {
-    let of_three = meetings(3, 2).into_iter().filter(Meeting::has_transfers).collect();
-    [of_sole_server(2), meetings(2, 3), of_three, meetings(4, 1), meetings(4, 2)].concat()
+    let of_three = meetings(3, 2).into_iter().filter(|meeting| meeting.has("transfers")).collect();
+    [of_sole_server(2), live(meetings(2, 3)), of_three, live(meetings(4, 1)), meetings(4, 2)].concat()
 }
 
-/// Returns worlds of one server, with the first three features and `count` others.
+/// Returns the worlds with liveness.
+fn live(meetings: Vec<Meeting>) -> Vec<Meeting> {
+    meetings.into_iter().map(|meeting| Meeting { has_liveness: true, ..meeting }).collect()
+}
+
+/// Returns worlds of one server, with the features [`OF_SOLE_SERVER`] and `count` others.
 fn of_sole_server(count: usize) -> Vec<Meeting> {
-    let always = &FEATURES[..3];
-    let mut all = meetings(1, count);
-    all.retain(|meeting| !always.iter().any(|feature| meeting.has(feature)));
-    for meeting in &mut all {
-        meeting.features.splice(..0, always);
-    }
-    all
+    let mut all = meetings(1, OF_SOLE_SERVER.len() + count);
+    all.retain(|meeting| OF_SOLE_SERVER.iter().all(|name| meeting.has(name)));
+    live(all)
 }
 
 /// A feature together with a size, or with another feature.
@@ -255,7 +262,7 @@ pub fn cells() -> Vec<Vec<Cell>> {
     let all = pairs();
     let row = |(at, feature): (usize, &Feature)| {
         let worlds = |with: &dyn Fn(&Meeting) -> bool| {
-            let fitting = (1..).zip(&all).filter(|(_, meeting)| meeting.has(feature) && with(meeting));
+            let fitting = (1..).zip(&all).filter(|(_, meeting)| meeting.has(feature.name) && with(meeting));
             fitting.map(|(number, _)| number).collect()
         };
         let sizes = SIZES.map(|size| Cell {
@@ -266,7 +273,7 @@ pub fn cells() -> Vec<Vec<Cell>> {
         // Only these worlds have a witness for both at once.
         let others = FEATURES[..at].iter().map(|other| Cell {
             with: other.name.to_string(),
-            worlds: worlds(&|meeting| meeting.servers > 1 && meeting.has(other)),
+            worlds: worlds(&|meeting| meeting.servers > 1 && meeting.has(other.name)),
             why_empty: feature.why_not_with(other),
         });
         sizes.into_iter().chain(others).collect()
@@ -276,17 +283,15 @@ pub fn cells() -> Vec<Vec<Cell>> {
 
 /// Returns the check with all generated worlds.
 pub(super) fn check() -> Check {
-    let scopes = |meetings: Vec<Meeting>, tier| {
-        &*meetings.iter().map(|meeting| meeting.scope(tier)).collect::<Vec<_>>().leak()
-    };
+    let scopes = |meetings: Vec<Meeting>| &*meetings.iter().map(Meeting::scope).collect::<Vec<_>>().leak();
     let (long, deep) = triples().into_iter().partition(Meeting::is_long);
     Check {
         name: "features",
         explores: "every two features meet, with one to four servers",
         why: "two features work alone, but not together",
-        quick: scopes(pairs(), Tier::Quick),
-        deep: scopes(deep, Tier::Deep),
-        long: scopes(long, Tier::Long),
+        quick: scopes(pairs()),
+        deep: scopes(deep),
+        long: scopes([live(meetings(3, 2)), live(meetings(4, 2)), long].concat()),
     }
 }
 
@@ -305,30 +310,26 @@ fn meetings(servers: usize, count: usize) -> Vec<Meeting> {
         };
         choices = choices.into_iter().flat_map(extend).collect();
     }
-    let meeting =
-        |chosen: Vec<usize>| Meeting { servers, features: chosen.iter().map(|at| &FEATURES[*at]).collect() };
+    let features = |chosen: Vec<usize>| chosen.iter().map(|at| &FEATURES[*at]).collect();
+    let meeting = |chosen| Meeting { servers, features: features(chosen), has_liveness: false };
     choices.into_iter().map(meeting).collect()
 }
 
 impl Meeting {
-    /// Returns whether the world has the feature.
-    fn has(&self, feature: &Feature) -> bool {
-        self.features.iter().any(|own| own.name == feature.name)
-    }
-
-    /// Returns whether the world has leadership transfers, which need a second term.
-    fn has_transfers(&self) -> bool {
-        self.features.iter().any(|feature| feature.name == "transfers")
+    /// Returns whether the world has the feature with this name.
+    fn has(&self, name: &str) -> bool {
+        self.features.iter().any(|feature| feature.name == name)
     }
 
     /// Returns whether the world is too large for the deep tier: it has four servers, and only features that add many
     /// states. Of those 33 worlds, 26 did not end within 4 s on one core.
     fn is_long(&self) -> bool {
-        self.servers > 3 && !FEATURES[..SMALL].iter().any(|feature| self.has(feature))
+        self.servers > 3 && !SMALL.iter().any(|name| self.has(name))
     }
 
     fn bounds(&self) -> Bounds {
-        let terms: u32 = if self.servers <= 2 || self.has_transfers() { 2 } else { 1 };
+        // A transfer needs a second term.
+        let terms: u32 = if self.servers <= 2 || self.has("transfers") { 2 } else { 1 };
         let (max_term, max_timeouts) = (terms.into(), Some(terms));
         let mut bounds = Bounds { servers: self.servers, max_term, max_timeouts, ..Bounds::default() };
         self.features.iter().for_each(|feature| (feature.add)(&mut bounds));
@@ -336,7 +337,7 @@ impl Meeting {
     }
 
     /// Returns the world as the catalogue lists it. Like the catalogue, it lasts as long as the program.
-    fn scope(&self, tier: Tier) -> Scope {
+    fn scope(&self) -> Scope {
         let at_once = |features: &[&Feature]| {
             let names: Vec<_> = features.iter().map(|feature| feature.name).collect();
             let conditions = features.iter().map(|feature| feature.is_at_work).collect::<Vec<_>>().leak();
@@ -349,12 +350,12 @@ impl Meeting {
         for name in self.features.iter().flat_map(|feature| feature.liveness) {
             liveness.extend((!liveness.contains(name)).then_some(name));
         }
-        // A sole server cannot be cut off. The schedules rule out symmetry, which larger worlds of two features need.
-        liveness.truncate(match (self.servers, self.features.len(), tier) {
-            (1, ..) => 1,
-            (2, ..) | (3, 1, _) | (_, 1, Tier::Deep | Tier::Long) => usize::MAX,
-            _ => 0,
-        });
+        if !self.has_liveness {
+            liveness.clear();
+        } else if self.servers == 1 {
+            // The other schedules need a second server.
+            liveness = vec![LEADER_EMERGES];
+        }
         Scope {
             bounds: self.bounds().to_string().leak(),
             witnesses: groups.map(at_once).collect::<Vec<_>>().leak(),

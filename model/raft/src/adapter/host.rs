@@ -9,7 +9,7 @@ use raftlab_core::{
     Time, Timer, Write,
 };
 
-use super::mail::{self, Mail};
+use super::outgoing::{self, Messages};
 use super::{ServerActor, StepOutput};
 use crate::bounds::Disk;
 use crate::event::{Event, Tick};
@@ -30,7 +30,7 @@ pub(super) struct Step<'a> {
     /// Number of core inputs in this step so far, counted to detect an endless loop.
     inputs: u32,
     /// Messages that the driver held before this step, or got in it. `None` if they are not recorded.
-    owed: Option<Mail>,
+    owed: Option<Messages>,
     /// First violation found during this step: a broken contract between core and host, or endless growth.
     pub(super) broken: Option<StepViolation>,
 }
@@ -46,7 +46,7 @@ impl<'a> Step<'a> {
         // Only a busy driver collects the messages of several inputs.
         let is_busy = before.is_some() || self.server.writing.is_some();
         let may_lose = matches!(event, Event::Fault(_)) || self.actor.way.is_some();
-        self.owed = (is_busy && !may_lose).then(|| mail::held_by(&self.server.driver));
+        self.owed = (is_busy && !may_lose).then(|| outgoing::held_by(&self.server.driver));
         match event {
             Event::Deliver { from, message } => self.deliver(*from, message.clone()),
             Event::Tick(tick) => self.tick(*tick),
@@ -66,7 +66,7 @@ impl<'a> Step<'a> {
         let Server { driver, writing, ghosts, received, .. } = &mut self.server;
         assert_eq!(driver.writing(), writing.as_ref().map(Batch::writes), "driver and disk disagree");
         if let Some(owed) = &self.owed {
-            mail::assert_none_lost(owed, &self.done.sent, driver);
+            outgoing::assert_none_lost(owed, &self.done.sent, driver);
         }
         driver.order_by_receiver();
         received.drop_unless_incoming(driver.raft());
@@ -291,7 +291,7 @@ impl Step<'_> {
             if let Some(bug) = self.actor.bug() {
                 bug.forge_message(self.server.raft(), &mut message);
             } else if self.actor.way.is_none() {
-                mail::assert_valid(&message, &self.server.driver);
+                outgoing::assert_valid(&message, &self.server.driver);
             }
             self.done.sent.push((to, message));
         }

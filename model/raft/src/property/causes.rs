@@ -66,8 +66,10 @@ pub fn terms_rise_for_a_cause(step: &CoreStep) -> CheckResult {
     Err(format!("{before} enters term {} after {input:?}", raft.term()))
 }
 
-/// Checks that a leader steps down only for a later term, for its own removal, or because check-quorum demands it. If
-/// check-quorum does, it must. It gives up a transfer only on request, after its timeout, or if the target is no voter.
+/// Checks when a leader gives up:
+///
+/// - It steps down only for a later term, for its own removal, or because it fails check-quorum. In that last case it must.
+/// - It ends a transfer only on request, after the timeout, or if the target is no longer a voter.
 pub fn leaders_step_down_for_a_cause(step: &CoreStep) -> CheckResult {
     let (Some(before), Some(input), raft) = (step.before, step.input, step.raft) else { return Ok(()) };
     let Role::Leader { own_match, quorum, .. } = before.role() else { return Ok(()) };

@@ -7,10 +7,10 @@ use std::convert::Infallible;
 use raftlab_core::{AppendResult, Body, Driver, Message, NodeId};
 
 /// Messages with their receivers.
-pub(super) type Mail = Vec<(NodeId, Message)>;
+pub(super) type Messages = Vec<(NodeId, Message)>;
 
 /// Returns the messages that a driver has not passed to its host yet.
-pub(super) fn held_by(driver: &Driver) -> Mail {
+pub(super) fn held_by(driver: &Driver) -> Messages {
     let mut driver = driver.clone();
     let mut held = driver.output().messages;
     for effects in driver.unsynced() {
@@ -21,7 +21,7 @@ pub(super) fn held_by(driver: &Driver) -> Mail {
 }
 
 /// Asserts that each of the `owed` messages was `sent` or is still held, or that another one says as much.
-pub(super) fn assert_none_lost(owed: &Mail, sent: &Mail, driver: &Driver) {
+pub(super) fn assert_none_lost(owed: &Messages, sent: &Messages, driver: &Driver) {
     let held = held_by(driver);
     for (to, message) in owed {
         let mut others = sent.iter().chain(&held).filter(|(receiver, _)| receiver == to);

@@ -244,7 +244,7 @@ const SWITCH: Choices<bool> = &[("on", true, "On"), ("off", false, "Off")];
 
 const TIERS: Choices<Tier> = &[
     ("quick", Tier::Quick, "Two minutes for all checks, on two cores"),
-    ("deep", Tier::Deep, "Twenty minutes for all checks, and 4 GiB"),
+    ("deep", Tier::Deep, "Fifteen minutes for all checks, and 4 GiB"),
     ("long", Tier::Long, "Worlds that do not fit into that; some fill all memory"),
 ];
 

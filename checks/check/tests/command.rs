@@ -147,7 +147,7 @@ fn flags_that_an_engine_does_not_support_are_rejected() {
     }
     for flags in [
         &["--exact", "--fingerprints"][..],
-        &["--fingerprint-seed", "1"],
+        &["--fingerprint-seed", "1", "--exact"],
         &["--threads", "0"],
         &["--symmetry", "1"],
     ] {

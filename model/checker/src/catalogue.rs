@@ -63,7 +63,7 @@ pub enum Tier {
     /// Two minutes on two cores for all worlds.
     #[default]
     Quick,
-    /// Twenty minutes, and 4 GiB.
+    /// Fifteen minutes, and 4 GiB.
     Deep,
     /// No limit.
     Long,
@@ -593,6 +593,7 @@ impl Check {
         number.checked_sub(1).and_then(|at| scopes.get(at)).ok_or_else(|| {
             Failure::usage(match scopes.len() {
                 0 => format!("`{name}` has no world in this tier: `check list -v` shows all worlds"),
+                1 => format!("--world {number}: `{name}` has only one world in this tier"),
                 last => format!("--world {number}: `{name}` has only worlds 1 to {last} in this tier"),
             })
         })

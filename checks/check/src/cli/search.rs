@@ -89,11 +89,12 @@ pub struct EngineArgs {
     /// Compare whole states, or 108-bit fingerprints of them with symmetry reduction (default in the quick tier)
     #[arg(long, conflicts_with = "fingerprints")]
     pub exact: bool,
-    /// Compare 64-bit fingerprints of states. Takes less memory, and prints the probability of a missed state
+    /// Compare 64-bit fingerprints of states. Takes less memory, and prints the probability of a missed state (default
+    /// in the deep and long tiers)
     #[arg(long)]
     pub fingerprints: bool,
-    /// Seed of the fingerprints: searches with different seeds miss different states
-    #[arg(long, value_name = "N", requires = "fingerprints")]
+    /// Seed of the fingerprints: searches with different seeds miss different states. Implies --fingerprints
+    #[arg(long, value_name = "N", conflicts_with = "exact")]
     pub fingerprint_seed: Option<u64>,
     /// Stop after this time, such as 90s or 10m
     #[arg(long, value_name = "TIME", value_parser = raftlab_units::duration_or_seconds)]
@@ -159,6 +160,7 @@ impl SearchArgs {
             ("--reduce", self.reduce.is_some()),
             ("--exact", self.common.exact),
             ("--fingerprints", self.common.fingerprints),
+            ("--fingerprint-seed", self.common.fingerprint_seed.is_some()),
             ("--max-depth", self.max_depth.is_some()),
             ("--spill", self.spill.is_some()),
         ]);
@@ -184,7 +186,7 @@ impl EngineArgs {
         let prints = Mode::Fingerprints { seed: self.fingerprint_seed.unwrap_or(0) };
         Plan {
             without_symmetry: self.symmetry == Some(false),
-            mode: if self.fingerprints { prints } else { Mode::Exact },
+            mode: if self.fingerprints || self.fingerprint_seed.is_some() { prints } else { Mode::Exact },
             timeout: self.timeout,
             max_memory: self.max_memory.or_else(memory::sensible_limit),
             ..Plan::default()

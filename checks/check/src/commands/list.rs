@@ -71,13 +71,14 @@ fn rows(what: Listed, is_short: bool) -> (&'static [&'static str], Vec<Vec<Strin
             let worlds = CHECKS.iter().flat_map(|check| {
                 let row = move |tier| {
                     move |(number, scope): (usize, &Scope)| {
-                        row(&[check.name, tier, &number.to_string(), scope.bounds, check.explores])
+                        let liveness = if scope.liveness.is_empty() { "no" } else { "yes" };
+                        row(&[check.name, tier, &number.to_string(), scope.bounds, liveness, check.explores])
                     }
                 };
                 let tiers = [("quick", check.quick), ("deep", check.deep), ("long", check.long)];
                 tiers.into_iter().flat_map(move |(tier, scopes)| (1..).zip(scopes).map(row(tier)))
             });
-            (&["check", "tier", "world", "bounds", "about"], worlds.collect())
+            (&["check", "tier", "world", "bounds", "liveness", "about"], worlds.collect())
         }
         Listed::Rules => {
             let count = if is_short { 3 } else { 6 };

@@ -48,7 +48,9 @@ pub struct RunOptions {
     /// Keep the servers' data directories, and recordings above 20 MB, even if nothing went wrong
     #[arg(long)]
     pub keep_data: bool,
-    /// Additional flags for each server, such as `-- --read-mode lease`: see `raftlab server --help`
+    /// Additional flags for each server, such as `-- --read-mode lease`: see `raftlab server --help`. The simulator also
+    /// takes `--link-latency 1ms..5ms`, `--sync-latency 1ms..5ms` and `--buggify 20s`. For that long, rare delays and failures
+    /// inside the servers are frequent, so an expectation with a time limit may fail
     #[arg(last = true, value_name = "SERVER FLAGS")]
     pub flags: Vec<String>,
 }

@@ -100,8 +100,8 @@ pub fn settings(flags: &[String]) -> Result<Settings, Failure> {
             name if FLAGS.iter().any(|(known, ..)| *known == name) => protocol.set(name, value),
             _ => {
                 return Err(Failure::usage(format!(
-                    "unexpected argument '{flag}': simulated servers do not have it. `raftlab server --help` lists the \
-                     flags for `--on udp`"
+                    "unexpected argument '{flag}': simulated servers do not have it. `raftlab run --help` lists the \
+                     simulator's own flags, and `raftlab server --help` those for `--on udp`"
                 )));
             }
         };

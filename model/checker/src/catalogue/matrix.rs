@@ -5,7 +5,7 @@
 //!
 //! **Idea.** A table of [`FEATURES`] says how each changes the bounds of a world, and how to see that it is at work. Every
 //! pair then gets its worlds, and in the deep tier every triple. A world is VACUOUS unless it reaches a state in which all
-//! its features are at work at the same moment.
+//! its features are at work at the same moment. The three that every sole server has may be at work at other moments.
 //!
 //! | size | quick tier | deep tier | why this size |
 //! |---|---|---|---|
@@ -145,14 +145,14 @@ pub const FEATURES: &[Feature] = &[
     Feature {
         name: "index reads",
         add: |bounds| bounds.max_reads = 1,
-        is_at_work: is_reading,
+        is_at_work: |server| is_reading(server, ReadMode::Index),
         liveness: &[READS_ANSWERED],
         kind: Kind::Read,
     },
     Feature {
         name: "log reads",
         add: |bounds| (bounds.max_reads, bounds.features.reads) = (1, ReadMode::Log),
-        is_at_work: is_reading,
+        is_at_work: |server| is_reading(server, ReadMode::Log),
         liveness: &[READS_ANSWERED],
         kind: Kind::Read,
     },
@@ -160,6 +160,7 @@ pub const FEATURES: &[Feature] = &[
         name: "lease reads",
         add: |bounds| {
             (bounds.max_reads, bounds.features.reads) = (1, ReadMode::Lease(LEASE));
+            // With more servers, clocks would multiply the states. They stand still, and the check `lease` moves them.
             // The lease ends after one tick. After three, a follower may ask for pre-votes, or write a vote.
             if bounds.servers <= 2 {
                 let needs_election = bounds.features.pre_vote || bounds.disk == Disk::Buffered;
@@ -234,6 +235,12 @@ fn triples() -> Vec<Meeting> {
     [of_sole_server(2), live(meetings(2, 3)), of_three, live(meetings(4, 1)), meetings(4, 2)].concat()
 }
 
+/// Returns a world with every feature, and the first read mode. It is for random walks.
+fn everything() -> Meeting {
+    let fits = |feature: &&Feature| feature.kind != Kind::Read || feature.name == "index reads";
+    Meeting { servers: 3, features: FEATURES.iter().filter(fits).collect(), has_liveness: false }
+}
+
 /// Returns the worlds with liveness.
 fn live(meetings: Vec<Meeting>) -> Vec<Meeting> {
     meetings.into_iter().map(|meeting| Meeting { has_liveness: true, ..meeting }).collect()
@@ -291,7 +298,7 @@ pub(super) fn check() -> Check {
         why: "two features work alone, but not together",
         quick: scopes(pairs()),
         deep: scopes(deep),
-        long: scopes([live(meetings(3, 2)), live(meetings(4, 2)), long].concat()),
+        long: scopes([live(meetings(3, 2)), live(meetings(4, 2)), long, vec![everything()]].concat()),
     }
 }
 
@@ -341,11 +348,18 @@ impl Meeting {
         let at_once = |features: &[&Feature]| {
             let names: Vec<_> = features.iter().map(|feature| feature.name).collect();
             let conditions = features.iter().map(|feature| feature.is_at_work).collect::<Vec<_>>().leak();
-            let name = format!("at work at once: {}", names.join(", ")).leak();
+            let when = if names.len() > 1 { " at once" } else { "" };
+            let name = format!("at work{when}: {}", names.join(", ")).leak();
             &*Box::leak(Box::new(Witness { name, seen: Seen::AtOnce(conditions) }))
         };
-        // A sole server cannot show all its features in one state, so each has its own witness.
-        let groups = self.features.chunks(if self.servers == 1 { 1 } else { self.features.len() });
+        // More than three features are never seen in one state, and neither are those that a sole server always has.
+        let alone = match self.features.len() {
+            _ if self.servers == 1 => OF_SOLE_SERVER.len(),
+            ..=3 => 0,
+            all => all,
+        };
+        let (alone, together) = self.features.split_at(alone);
+        let groups = alone.chunks(1).chain(Some(together).filter(|group| !group.is_empty()));
         let mut liveness = vec![LEADER_EMERGES, CUT_OFF_SERVER_CATCHES_UP, HASTY_SERVER_DOES_NOT_BLOCK];
         for name in self.features.iter().flat_map(|feature| feature.liveness) {
             liveness.extend((!liveness.contains(name)).then_some(name));
@@ -381,9 +395,9 @@ fn has_restarted(server: &Server) -> bool {
         || has_followed && only_follows && raft.leader().is_none()
 }
 
-/// Returns whether a leader has a read that it has not answered yet.
-fn is_reading(server: &Server) -> bool {
-    let reads = server.raft().reads();
+/// Returns whether a leader with this read mode has a read that it has not answered yet.
+fn is_reading(server: &Server, mode: ReadMode) -> bool {
+    let reads = server.raft().reads().filter(|_| server.raft().config().features().reads == mode);
     reads.is_some_and(|reads| reads.open.is_some() || !reads.waiting.is_empty() || !reads.logged.is_empty())
 }
 

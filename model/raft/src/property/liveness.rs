@@ -260,6 +260,10 @@ pub const LIVENESS: &[Property] = &[
                 },
             ],
             goal: |ends| match ends.last().and_then(|servers| leader(servers)) {
+                // If every majority includes n1, its disk rightly holds up the commit.
+                Some(leader) if !leader.membership().voters().majority_satisfies(|id| id != NodeId(1)) => {
+                    Ok(())
+                }
                 Some(leader) if leader.commit() < leader.log().last().index => {
                     Err(format!("{leader} has not committed its whole log"))
                 }

@@ -638,3 +638,9 @@ fn the_explorer_refuses_a_foreign_host() {
     explorer.kill().and_then(|()| explorer.wait()).expect("it ends");
     assert_eq!(statuses, [Some(200), Some(403)]);
 }
+
+#[test]
+fn liveness_demands_no_commit_that_needs_a_stalled_disk() {
+    let output = check("stalled", &["run", "calm", "--world", "2", "--servers", "2"]);
+    assert_eq!(exit(&output), 0);
+}

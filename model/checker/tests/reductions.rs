@@ -31,14 +31,23 @@ static RECORDER: Witness = Witness {
     }),
 };
 
-/// Searches without symmetry, and returns the result with the servers of all states.
-fn reached(setup: &Setup, reductions: Reductions) -> (SearchResult, HashSet<Vec<Server>>) {
+/// Searches with a witness that records states, and returns the result with what it has put into `record`.
+fn recorded<T>(
+    setup: &Setup,
+    plan: &Plan,
+    recorder: &'static Witness,
+    record: &Mutex<HashSet<T>>,
+) -> (SearchResult, HashSet<T>) {
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
     let _turn = ONE_AT_A_TIME.lock();
-    let setup = Setup { witnesses: [&setup.witnesses[..], &[&RECORDER]].concat(), ..setup.clone() };
-    let plan = Plan { reductions, without_symmetry: true, ..Plan::default() };
-    let result = search("", setup, &plan, &|_| ()).expect("a search");
-    (result, std::mem::take(&mut REACHED.lock().unwrap()))
+    let setup = Setup { witnesses: [&setup.witnesses[..], &[recorder]].concat(), ..setup.clone() };
+    let result = search("", setup, plan, &|_| ()).expect("a search");
+    (result, std::mem::take(&mut record.lock().unwrap()))
+}
+
+/// Searches without symmetry, and returns the result with the servers of all states.
+fn reached(setup: &Setup, reductions: Reductions) -> (SearchResult, HashSet<Vec<Server>>) {
+    recorded(setup, &Plan { reductions, without_symmetry: true, ..Plan::default() }, &RECORDER, &REACHED)
 }
 
 /// Returns a server after it has learned of a term, and forgotten the earlier ones.
@@ -132,15 +141,6 @@ static SERVER_RECORDER: Witness = Witness {
     }),
 };
 
-/// Searches with symmetry, and returns the result with the states of single servers.
-fn servers_reached(setup: &Setup, plan: &Plan) -> (SearchResult, HashSet<Server>) {
-    static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
-    let _turn = ONE_AT_A_TIME.lock();
-    let setup = Setup { witnesses: [&setup.witnesses[..], &[&SERVER_RECORDER]].concat(), ..setup.clone() };
-    let result = search("", setup, plan, &|_| ()).expect("a search");
-    (result, std::mem::take(&mut SERVERS.lock().unwrap()))
-}
-
 /// Returns the same hash for servers that differ only in names.
 fn nameless(model: &RaftModel, server: &Server) -> u64 {
     let (id, hasher) = (actor_id(server.raft().id()), BuildHasherDefault::<DefaultHasher>::default());
@@ -155,12 +155,13 @@ fn large_worlds_have_the_same_verdicts_and_servers(share: Share) {
     for setup in share.of_many(setups()) {
         let (bounds, model) = (&setup.bounds, RaftModel::new(setup.clone()));
         let plan = Plan { max_states, threads: 2, ..Plan::default() };
-        let (full, expected) = servers_reached(&setup, &plan);
+        let (full, expected) = recorded(&setup, &plan, &SERVER_RECORDER, &SERVERS);
         if !full.is_complete() {
             println!("too large for the full search: {bounds}");
             continue;
         }
-        let (reduced, servers) = servers_reached(&setup, &Plan { reductions: Reductions::ALL, ..plan });
+        let plan = Plan { reductions: Reductions::ALL, ..plan };
+        let (reduced, servers) = recorded(&setup, &plan, &SERVER_RECORDER, &SERVERS);
         assert_eq!(verdicts(&reduced), verdicts(&full), "{bounds}");
         // Term order forgets a server's past, and may tell it of a later term than any message has.
         let has_order = reduced.report.reductions.term_order;

@@ -41,7 +41,7 @@ pub const ENCODED_MESSAGE: Rare = Rare(20, 0);
 pub const INTERRUPTED_START: Rare = Rare(3, 0);
 /// During a write that only appends, a copy of the disk loses power, to test that the server could recover from it.
 pub const TEST_CUT_IN_APPEND: Rare = Rare(400, 0);
-/// The same test when data is removed: during a write that removes entries, and after old snapshots were deleted.
+/// A copy of the disk loses power while a write removes entries, or after old snapshots were deleted.
 pub const TEST_CUT_IN_REMOVAL: Rare = Rare(8, 0);
 
 impl Buggify {

@@ -49,8 +49,8 @@ pub struct RunOptions {
     #[arg(long)]
     pub keep_data: bool,
     /// Additional flags for each server, such as `-- --read-mode lease`: see `raftlab server --help`. The simulator also
-    /// takes `--link-latency 1ms..5ms`, `--sync-latency 1ms..5ms` and `--buggify 20s`. For that long, rare delays and failures
-    /// inside the servers are frequent, so an expectation with a time limit may fail
+    /// takes `--link-latency 1ms..5ms`, `--sync-latency 1ms..5ms` and `--buggify 20s`. `--buggify` makes rare delays and failures
+    /// inside the servers frequent for that long, so an expectation with a time limit may fail
     #[arg(last = true, value_name = "SERVER FLAGS")]
     pub flags: Vec<String>,
 }

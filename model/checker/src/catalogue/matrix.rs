@@ -5,7 +5,7 @@
 //!
 //! **Idea.** A table of [`FEATURES`] says how each changes the bounds of a world, and how to see that it is at work. Every
 //! pair then gets its worlds, and in the deep tier every triple. A world is VACUOUS unless it reaches a state in which all
-//! its features are at work at the same moment. The three that every sole server has may be at work at other moments.
+//! its features are at work at the same moment. On a sole server, commands, restarts and the slow disk are exempt.
 //!
 //! | size | quick tier | deep tier | why this size |
 //! |---|---|---|---|
@@ -14,9 +14,9 @@
 //! | three servers, one term | each feature; each pair without transfers | each pair with transfers, which need two terms | a follower can lag while the others commit |
 //! | four servers, one term | each feature | each pair | a majority of an even number is more than half |
 //!
-//! Worlds also test liveness, with the schedules of their features. That rules out symmetry, and runs a cluster from every
-//! state. So where it makes a world too large, the world is there twice: without liveness as in the table, and with it in a
-//! later tier. The long tier also has the worlds of four servers that are too large for the deep one.
+//! Worlds also test liveness, with the schedules of their features. Liveness is expensive: it rules out symmetry, and runs a
+//! schedule from every state. A world that is too large with it appears twice: without liveness as in the table, and with
+//! liveness in a later tier. The long tier also has the worlds of four servers that are too large for the deep one.
 //!
 //! To add a feature, add its row.
 
@@ -160,7 +160,7 @@ pub const FEATURES: &[Feature] = &[
         name: "lease reads",
         add: |bounds| {
             (bounds.max_reads, bounds.features.reads) = (1, ReadMode::Lease(LEASE));
-            // With more servers, clocks would multiply the states. They stand still, and the check `lease` moves them.
+            // With more servers, clocks would multiply the states. They do not advance here, only in the check `lease`.
             // The lease ends after one tick. After three, a follower may ask for pre-votes, or write a vote.
             if bounds.servers <= 2 {
                 let needs_election = bounds.features.pre_vote || bounds.disk == Disk::Buffered;
@@ -225,24 +225,31 @@ struct Meeting {
 /// Returns the generated worlds of the quick tier, in their order in the check `features`.
 fn pairs() -> Vec<Meeting> {
     let of_three = meetings(3, 2).into_iter().filter(|meeting| !meeting.has("transfers")).collect();
-    let (of_two, alone) = (live(meetings(2, 2)), live(meetings(3, 1)));
+    let (of_two, alone) = (with_liveness(meetings(2, 2)), with_liveness(meetings(3, 1)));
     [of_sole_server(1), of_two, of_three, alone, meetings(4, 1)].concat()
 }
 
 /// Returns each three features, and each two with each size that [`pairs`] lacks.
 fn triples() -> Vec<Meeting> {
     let of_three = meetings(3, 2).into_iter().filter(|meeting| meeting.has("transfers")).collect();
-    [of_sole_server(2), live(meetings(2, 3)), of_three, live(meetings(4, 1)), meetings(4, 2)].concat()
+    [
+        of_sole_server(2),
+        with_liveness(meetings(2, 3)),
+        of_three,
+        with_liveness(meetings(4, 1)),
+        meetings(4, 2),
+    ]
+    .concat()
 }
 
-/// Returns a world with every feature, and the first read mode. It is for random walks.
+/// Returns the world for random walks. It has every feature, and reads by `ReadIndex`.
 fn everything() -> Meeting {
     let fits = |feature: &&Feature| feature.kind != Kind::Read || feature.name == "index reads";
     Meeting { servers: 3, features: FEATURES.iter().filter(fits).collect(), has_liveness: false }
 }
 
-/// Returns the worlds with liveness.
-fn live(meetings: Vec<Meeting>) -> Vec<Meeting> {
+/// Makes the worlds test liveness too.
+fn with_liveness(meetings: Vec<Meeting>) -> Vec<Meeting> {
     meetings.into_iter().map(|meeting| Meeting { has_liveness: true, ..meeting }).collect()
 }
 
@@ -250,7 +257,7 @@ fn live(meetings: Vec<Meeting>) -> Vec<Meeting> {
 fn of_sole_server(count: usize) -> Vec<Meeting> {
     let mut all = meetings(1, OF_SOLE_SERVER.len() + count);
     all.retain(|meeting| OF_SOLE_SERVER.iter().all(|name| meeting.has(name)));
-    live(all)
+    with_liveness(all)
 }
 
 /// A feature together with a size, or with another feature.
@@ -298,7 +305,9 @@ pub(super) fn check() -> Check {
         why: "two features work alone, but not together",
         quick: scopes(pairs()),
         deep: scopes(deep),
-        long: scopes([live(meetings(3, 2)), live(meetings(4, 2)), long, vec![everything()]].concat()),
+        long: scopes(
+            [with_liveness(meetings(3, 2)), with_liveness(meetings(4, 2)), long, vec![everything()]].concat(),
+        ),
     }
 }
 
@@ -352,14 +361,13 @@ impl Meeting {
             let name = format!("at work{when}: {}", names.join(", ")).leak();
             &*Box::leak(Box::new(Witness { name, seen: Seen::AtOnce(conditions) }))
         };
-        // More than three features are never seen in one state, and neither are those that a sole server always has.
-        let alone = match self.features.len() {
-            _ if self.servers == 1 => OF_SOLE_SERVER.len(),
-            ..=3 => 0,
-            all => all,
+        // A feature has its own witness if every sole server has it, or if the world has more than a triple.
+        let is_alone = |feature: &&Feature| match self.servers {
+            1 => OF_SOLE_SERVER.contains(&feature.name),
+            _ => self.features.len() > 3,
         };
-        let (alone, together) = self.features.split_at(alone);
-        let groups = alone.chunks(1).chain(Some(together).filter(|group| !group.is_empty()));
+        let (alone, together): (Vec<_>, Vec<_>) = self.features.iter().copied().partition(is_alone);
+        let groups = alone.chunks(1).chain(Some(&together[..]).filter(|group| !group.is_empty()));
         let mut liveness = vec![LEADER_EMERGES, CUT_OFF_SERVER_CATCHES_UP, HASTY_SERVER_DOES_NOT_BLOCK];
         for name in self.features.iter().flat_map(|feature| feature.liveness) {
             liveness.extend((!liveness.contains(name)).then_some(name));

@@ -66,7 +66,7 @@ pub fn terms_rise_for_a_cause(step: &CoreStep) -> CheckResult {
     Err(format!("{before} enters term {} after {input:?}", raft.term()))
 }
 
-/// Checks when a leader gives up:
+/// Checks that a leader gives up leadership or a transfer only for a cause.
 ///
 /// - It steps down only for a later term, for its own removal, or because it fails check-quorum. In that last case it must.
 /// - It ends a transfer only on request, after the timeout, or if the target is no longer a voter.

@@ -18,6 +18,9 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
+      - name: The committed web lab has the version of this release
+        if: github.ref_type == 'tag'
+        run: grep -qF "content=\"raftlab ${GITHUB_REF_NAME#v}\"" checks/web/raftlab.html
       # One at a time: built together, the server would get the feature that disables rules.
       - run: for path in checks/check checks/lab impl/server; do cargo install --locked --path "$path" --root dist --target-dir target; done
       - name: Try the programs outside the checkout
@@ -31,7 +34,7 @@ jobs:
           TARGET: ${{ matrix.target }}
         run: |
           name="raftlab-${GITHUB_REF_NAME//\//-}-$TARGET"
-          mkdir "$name" && cp dist/bin/* README.md CHANGELOG.md LICENSE "$name"
+          mkdir "$name" && cp dist/bin/* checks/web/raftlab.html README.md CHANGELOG.md LICENSE "$name"
           tar czf "$name.tar.gz" "$name"
           shasum -a 256 "$name.tar.gz" >"$name.tar.gz.sha256"
       - uses: actions/upload-artifact@v4

@@ -52,7 +52,7 @@ use raftlab_core::{NodeId, Rule};
 use raftlab_model::{Server, Weakening};
 use raftlab_node::journal::Record;
 
-pub use self::events::{Events, decode_commands, describe_command, is_generated, readable};
+pub use self::events::{Events, Outages, decode_commands, describe_command, is_generated, readable};
 pub use self::figures::{Commit, Figures, ServerFigures};
 pub use self::properties::{CheckedProperty, When, when};
 pub use self::read::{IncarnationId, Position};
@@ -97,6 +97,10 @@ pub struct Options {
     /// Time in microseconds from which the viewer shows every step. Before it, the viewer shows only key steps, such as
     /// elections. With `None`, it shows every step of a short run, and the key steps of a long one.
     pub all_events_from: Option<u64>,
+    /// True if the events before that time lack only heartbeats and their replies.
+    pub keeps_changes: bool,
+    /// Outages of links, which tell the events which of two equal messages has arrived.
+    pub outages: Outages,
     /// True to leave the figures and the viewer's events out of the report, which is faster.
     pub is_verdict_only: bool,
 }

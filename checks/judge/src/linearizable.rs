@@ -137,7 +137,9 @@ impl std::fmt::Display for Linearizability {
 
 /// Checks whether a history is linearizable, within the given limits.
 pub fn judge(history: &History, limits: Limits) -> Linearizability {
-    let deadline = limits.time_max.and_then(|time| Instant::now().checked_add(time));
+    // WebAssembly has no clock.
+    let time_max = limits.time_max.filter(|_| cfg!(not(target_family = "wasm")));
+    let deadline = time_max.and_then(|time| Instant::now().checked_add(time));
     let mut open: BTreeMap<&str, Vec<&Operation>> = BTreeMap::new();
     for operation in history.operations() {
         open.entry(&operation.key).or_default().push(operation);

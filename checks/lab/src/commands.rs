@@ -52,7 +52,7 @@ enum Command {
     Demo(RunOptions),
     /// Run two scenarios or settings, and show what differs
     Compare(compare::CompareArgs),
-    /// Write a hand-in that shows each guarantee of Raft at work
+    /// Check a learner's hand-in, or write the complete example
     Assignment(assignment::AssignmentArgs),
     /// Start a cluster of real processes
     Up(live::UpArgs),
@@ -87,6 +87,9 @@ enum Command {
     /// Print the manual page
     #[command(hide = true)]
     Man,
+    /// Print the page of the web lab, without its WebAssembly module
+    #[command(hide = true)]
+    Page,
     /// A scenario line without `do`, or a mistake.
     #[command(external_subcommand)]
     Other(Vec<String>),
@@ -127,6 +130,10 @@ pub fn main() -> Result<u8, Failure> {
         }
         Command::Completions { shell } => {
             clap_complete::generate(shell, &mut Cli::command(), "raftlab", &mut std::io::stdout());
+            Ok(exit::OK)
+        }
+        Command::Page => {
+            std::io::Write::write_all(&mut std::io::stdout(), raftlab_web::page().as_bytes())?;
             Ok(exit::OK)
         }
         Command::Man => {

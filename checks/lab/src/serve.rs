@@ -2,7 +2,8 @@
 //!
 //! | request | response |
 //! |---|---|
-//! | `GET /`, and its scripts and styles | the page |
+//! | `GET /` | the page. Links on other sites may lead to it. |
+//! | `GET /api/progress` | the number of states that the running search has found |
 //! | `POST /api/CALL` | the result of a [`Call`], such as `play`. It touches no file. |
 //! | `POST /api/explorer` | the port of stateright's Explorer, in which a person can explore a counterexample or a session further |
 //! | `GET /api/runs` | the recorded runs |
@@ -16,13 +17,12 @@ use std::collections::VecDeque;
 use std::net::{AddrParseError, Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
-use axum::extract::{DefaultBodyLimit, Json, Path as Segment, State};
-use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE};
-use axum::http::{StatusCode, Uri};
+use axum::extract::{DefaultBodyLimit, Json, Path as Segment, Request, State};
+use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, X_FRAME_OPTIONS};
 use axum::middleware;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
@@ -59,6 +59,9 @@ static SIMULATIONS: LazyLock<Semaphore> =
 
 /// Permits for searches. They take seconds and much memory: one runs at a time, and clicks do not wait for it.
 static SEARCHES: Semaphore = Semaphore::const_new(1);
+
+/// Number of states that the running search has found.
+static STATES: AtomicU64 = AtomicU64::new(0);
 
 /// Arguments of `raftlab serve`.
 #[derive(Clone, Debug, Args)]
@@ -102,7 +105,6 @@ pub fn serve(args: &ServeArgs, console: &Console) -> Result<u8, Failure> {
         let next = SocketAddr::new(args.addr.ip(), args.addr.port().wrapping_add(1));
         Failure::io(format!("cannot listen on {}: {error}; try another port: --addr {next}", args.addr))
     })?;
-    listener.set_nonblocking(true)?;
     let start = if is_run(&dir) { format!("/#run={}", runs::THIS) } else { String::new() };
     let url = format!("http://{}{start}", listener.local_addr()?);
     console.print(&format!("open    {url}\n"));
@@ -114,10 +116,23 @@ pub fn serve(args: &ServeArgs, console: &Console) -> Result<u8, Failure> {
     }
     // stateright would take the files of a directory `ui` for the page of its Explorer.
     std::env::set_current_dir("/")?;
-    let router = router(dir, Access { hosts: args.host_whitelist.clone(), ..Access::default() });
-    let runtime = tokio::runtime::Runtime::new()?;
-    runtime.block_on(async { axum::serve(tokio::net::TcpListener::from_std(listener)?, router).await })?;
+    listen(listener, router(dir, Access { hosts: args.host_whitelist.clone(), ..Access::default() }))?;
     Ok(0)
+}
+
+/// Serves the run in `dir` on a free port, until this process ends. Returns the address of its page.
+pub(crate) fn in_background(dir: &Path) -> std::io::Result<String> {
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
+    let url = format!("http://{}/#run={}", listener.local_addr()?, runs::THIS);
+    let router = router(dir.into(), Access::default());
+    std::thread::spawn(|| listen(listener, router));
+    Ok(url)
+}
+
+fn listen(listener: TcpListener, router: axum::Router) -> std::io::Result<()> {
+    listener.set_nonblocking(true)?;
+    let runtime = tokio::runtime::Runtime::new()?;
+    runtime.block_on(async { axum::serve(tokio::net::TcpListener::from_std(listener)?, router).await })
 }
 
 /// Parses an address, or a port of this machine.
@@ -126,7 +141,7 @@ fn address(text: &str) -> Result<SocketAddr, AddrParseError> {
 }
 
 fn router(dir: PathBuf, access: Access) -> axum::Router {
-    let file = async |uri: Uri| raftlab_web::file(uri.path()).map(text).ok_or(StatusCode::NOT_FOUND);
+    let page = async || ([(X_FRAME_OPTIONS, "DENY")], text(("text/html", raftlab_web::page())));
     let run = async |State(dir): State<PathBuf>, Segment(name): Segment<String>| {
         compute(&SIMULATIONS, move |_| runs::open(&dir, &name)).await
     };
@@ -138,10 +153,20 @@ fn router(dir: PathBuf, access: Access) -> axum::Router {
         )
         .route("/api/runs", get(async |State(dir): State<PathBuf>| Json(runs::list(&dir))))
         .route("/api/runs/{name}", get(run))
-        .fallback(get(file))
+        .route("/api/progress", get(async || Json(STATES.load(Ordering::Relaxed))))
+        .route("/", get(page))
         .layer(middleware::from_fn_with_state(Arc::new(access), guard::check))
+        .layer(middleware::map_request(admit_links))
         .layer(DefaultBodyLimit::max(QUESTION_BYTES_MAX))
         .with_state(dir)
+}
+
+/// Lets a link on another site open the page, which contains no data. Its `Host` and `Origin` are still checked.
+async fn admit_links(mut request: Request) -> Request {
+    if request.uri().path() == "/" {
+        request.headers_mut().remove("sec-fetch-site");
+    }
+    request
 }
 
 /// Returns a response with this media type and this text.
@@ -152,7 +177,8 @@ fn text((kind, body): (&str, impl IntoResponse)) -> Response {
 async fn call(Segment(call): Segment<Call>, Json(question): Json<Question>) -> Response {
     let permits = if call == Call::Break { &SEARCHES } else { &SIMULATIONS };
     compute(permits, move |cancel| {
-        Ok(text(("application/json", raftlab_web::answer(call, &question, cancel)?)))
+        let progress = |states| STATES.store(states, Ordering::Relaxed);
+        Ok(text(("application/json", raftlab_web::answer(call, &question, cancel, &progress)?)))
     })
     .await
 }

@@ -34,7 +34,8 @@ fn changes_in_an_assignment_are_found() {
     };
     change("election/report.json", "VERIFIED", "VIOLATED");
     change("survives/index.html", "VERIFIED", "VIOLATED");
-    change("index.html", "A term has one leader", "A term has two leaders");
+    // Prose is no evidence.
+    change("index.html", "<h1>", "<h1>Ada: ");
     fs::remove_dir_all(dir.join("minority")).unwrap();
     let journal = dir.join("snapshot/journals/n1-1.journal");
     let mut bytes = fs::read(&journal).unwrap();
@@ -45,13 +46,8 @@ fn changes_in_an_assignment_are_found() {
     assert_eq!(exit, Some(20), "{text}");
     assert!(text.contains("VERDICT UNEXPECTED"), "{text}");
     let changed: Vec<_> = text.lines().filter(|line| line.starts_with('✗')).collect();
-    let expected = [
-        "election/report.json",
-        "survives/index.html",
-        "minority/",
-        "snapshot/journals/n1-1.journal",
-        ": index.html",
-    ];
+    let expected =
+        ["election/report.json", "survives/index.html", "minority/", "snapshot/journals/n1-1.journal"];
     assert_eq!(changed.len(), expected.len(), "{text}");
     assert!(expected.iter().all(|file| changed.iter().any(|line| line.contains(file))), "{text}");
     fs::remove_dir_all(&home).unwrap();

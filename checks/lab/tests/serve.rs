@@ -136,6 +136,8 @@ fn pages_of_other_sites_are_refused() {
     for request in ["GET /", "GET /api/runs", "POST /api/catalogue"] {
         let ask = |headers| receive(send(server.port, request, headers, "{}"));
         assert_eq!(ask(OWN).0, 200);
+        let linked = ask("Host: localhost\r\nSec-Fetch-Site: cross-site").0;
+        assert_eq!(linked, if request == "GET /" { 200 } else { 403 }, "a link may open only the page");
         let (status, why) = ask("Host: example.org");
         assert_eq!(status, 403);
         wording(&why);

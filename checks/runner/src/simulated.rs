@@ -414,7 +414,11 @@ impl Backend for Simulated {
     fn sleep(&self, time: Duration) -> Pending<'_, ()> {
         let mut inner = self.inner();
         let until = inner.simulation.now().0 + micros(time);
-        inner.advance(&self.run, until, None);
+        if let Err(panic) = catch_panic(|| inner.advance(&self.run, until, None)) {
+            // In WebAssembly, a panic releases no lock, and the run must still be finished.
+            drop(inner);
+            panic!("{}", panic_message(&*panic));
+        }
         if inner.is_exhausted() { Box::pin(std::future::pending()) } else { ready(()) }
     }
 

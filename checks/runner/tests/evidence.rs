@@ -12,9 +12,6 @@ use raftlab_scenario::{Command, library};
 /// Scenarios that also run with five servers.
 const WITH_FIVE: [&str; 5] = ["replication", "election", "truncated", "survives", "minority"];
 
-/// Scenarios whose page is saved, for readers who do not run the program. The pages are not compared.
-const WITH_PAGE: [&str; 3] = ["truncated", "survives", "lease"];
-
 /// The only scenario whose text lists the properties that hold. Otherwise a new property would change every file.
 const WITH_ALL_PROPERTIES: &str = "election";
 
@@ -68,11 +65,6 @@ fn every_scenario_meets_its_expectations_and_repeats_its_evidence() {
         let mut report = Report::new(run.record, &run.journals);
         let verdict = report.verdict.verdict.line(&report.verdict.summary(), report.verdict.verdict.exit());
         assert_eq!(report.verdict.verdict.exit(), 0, "{name}: {verdict}");
-        let mut links = format!("[text]({name}.txt)");
-        if WITH_PAGE.contains(&name.as_str()) {
-            write!(links, " · [story]({name}.html)").unwrap();
-            files.extend(is_update.then(|| (format!("{name}.html"), raftlab_viewer::page(&report.stream()))));
-        }
         if name != WITH_ALL_PROPERTIES {
             let holds = |result: &CheckResult| {
                 matches!(result.check, Check::Property(_)) && result.verdict == Verdict::Verified
@@ -83,7 +75,7 @@ fn every_scenario_meets_its_expectations_and_repeats_its_evidence() {
         // In a table, `|` would start the next cell.
         let [title, verdict] =
             [setup.scenario.as_ref().unwrap().title(), &verdict].map(|text| text.replace('|', "\\|"));
-        writeln!(index, "| `{name}` | {title} | {links} | {verdict} |").unwrap();
+        writeln!(index, "| `{name}` | {title} | [text]({name}.txt) | {verdict} |").unwrap();
     }
     files.push(("README.md".into(), index));
     for (name, text) in &files {

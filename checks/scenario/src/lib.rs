@@ -20,6 +20,7 @@ mod command;
 mod error;
 mod expect;
 mod fault;
+pub mod lesson;
 pub mod library;
 pub mod plan;
 mod words;
@@ -96,8 +97,19 @@ impl Scenario {
     ///
     /// As [`Scenario::parse`], except for programs and paths.
     pub fn parse_recorded(file: &str, text: &str) -> Result<Scenario, ScenarioError> {
-        let (mut steps, mut mistakes) = (Vec::new(), Vec::new());
+        let (mut steps, mut mistakes, mut marked) = (Vec::new(), Vec::new(), None);
         for (line, text) in (1..).zip(text.lines()) {
+            if let Some((kind, _)) = lesson::Line::parse(text) {
+                match (kind, marked) {
+                    (lesson::Line::Mark, _) => marked = Some(steps.len()),
+                    (lesson::Line::Rewind, Some(count)) => steps.truncate(count),
+                    (lesson::Line::Rewind, None) => {
+                        mistakes.push((line, Mistake::new(1, "`rewind` needs a `mark` above it")))
+                    }
+                    _ => {}
+                }
+                continue;
+            }
             match Command::parse_line(text) {
                 Ok(Some(command)) => steps.push(Step { line, command }),
                 Ok(None) => {}

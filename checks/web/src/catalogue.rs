@@ -1,10 +1,10 @@
-//! Starting points of a session: stories, and rules with their counterexamples.
+//! Starting points of a session: lessons, stories, and rules with their counterexamples.
 
 use raftlab_checker::gallery::{self, Code, Counterexample};
 use raftlab_model::Weakening;
 use raftlab_runner::simulated::host_bugs::simulated;
 use raftlab_scenario::library::SCENARIOS;
-use raftlab_scenario::{Command, Load, Scenario};
+use raftlab_scenario::{Command, Load, Scenario, Syntax, lesson};
 use serde::Serialize;
 
 /// Scenarios that are not listed: they measure for minutes, which is too long in a browser.
@@ -17,6 +17,10 @@ const RATE: u32 = 20;
 /// Everything that a person can start with.
 #[derive(Debug, Serialize)]
 pub struct Catalogue {
+    /// Name and title of each lesson of the course.
+    course: Vec<(&'static str, &'static str)>,
+    /// Everything that can be typed, under headings.
+    syntax: Vec<(&'static str, Vec<Syntax>)>,
     /// The built-in scenarios.
     pub stories: Vec<Story>,
     /// The entries of the gallery.
@@ -55,7 +59,12 @@ pub struct Rule {
 pub fn catalogue() -> Catalogue {
     let short = SCENARIOS.iter().filter(|(name, _)| !LONG.contains(name));
     let stories = short.filter_map(|(name, text)| story(name, text)).collect();
-    Catalogue { stories, rules: gallery::all().map(rule).collect() }
+    let title = |text: &'static str| text.lines().next().unwrap_or_default().trim_start_matches("# ");
+    let course = crate::lesson::COURSE.iter().map(|(name, text)| (*name, title(text))).collect();
+    let mut syntax = raftlab_scenario::syntax().to_vec();
+    syntax.push(("Lessons", lesson::LINES.map(|(_, usage, help)| (usage, help)).to_vec()));
+    syntax.push(("Facts of `goal`", crate::goal::facts().map(|fact| (fact, "")).collect()));
+    Catalogue { course, syntax, stories, rules: gallery::all().map(rule).collect() }
 }
 
 fn story(name: &'static str, text: &str) -> Option<Story> {

@@ -4,21 +4,29 @@
 //! again, and is deterministic, so the events before the new line stay the same. To act in the past, the page cuts the
 //! text there. `raftlab run` repeats a saved session.
 //!
-//! This crate keeps no state, and opens no file or socket. A host, such as `raftlab serve`, hands out the page with
-//! [`file()`], and passes each [`Call`] of the page to [`answer`]. A scenario may be hostile, so every call has limits.
+//! This crate keeps no state, and opens no file or socket. A host passes each [`Call`] of the [`page`] to [`answer`]:
+//! either `raftlab serve`, or the page's own worker, for which `build.sh` compiles this crate to WebAssembly.
+//! A scenario may be hostile, so every call has limits.
 //!
 //! | module | subject |
 //! |---|---|
 //! | [`catalogue`] | the stories and rules with which a session can start |
 //! | [`session`] | plays a session in the simulator |
 //! | [`search`] | continues a session in the model checker |
+//! | [`lesson`], [`goal`] | the course, and the check of its tasks |
+//! | [`hand_in`] | the page with a learner's solutions |
 //! | `page/` | HTML, CSS and JavaScript, around `raftlab-viewer` |
 
 pub mod catalogue;
 mod code;
+pub mod goal;
+pub mod hand_in;
+pub mod lesson;
 pub mod search;
 pub mod session;
 mod snapshots;
+#[cfg(target_family = "wasm")]
+mod wasm;
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -30,13 +38,19 @@ use serde::{Deserialize, Serialize};
 /// Maximum length of a [`Question`] in bytes, as JSON. The host enforces it.
 pub const QUESTION_BYTES_MAX: usize = 64 << 10;
 
-const SCRIPTS: [(&str, &str); 5] = [
-    ("api.js", include_str!("page/api.js")),
-    ("home.js", include_str!("page/home.js")),
-    ("lab.js", include_str!("page/lab.js")),
-    ("menus.js", include_str!("page/menus.js")),
-    ("scenario.js", include_str!("page/scenario.js")),
+/// The page's JavaScript modules. Only the last one does something when it is loaded.
+const SCRIPTS: [&str; 7] = [
+    include_str!("page/api.js"),
+    include_str!("page/scenario.js"),
+    include_str!("page/menus.js"),
+    include_str!("page/home.js"),
+    include_str!("page/panels.js"),
+    include_str!("page/lesson.js"),
+    include_str!("page/lab.js"),
 ];
+
+/// A function that receives the number of states that a search has found so far.
+pub type Progress<'a> = &'a (dyn Fn(u64) + Sync);
 
 /// A flag that the host sets to end a call early, for example because the page was closed.
 pub type Cancel = Arc<AtomicBool>;
@@ -47,7 +61,11 @@ pub type Cancel = Arc<AtomicBool>;
 pub enum Call {
     /// [`catalogue::catalogue`]
     Catalogue,
-    /// [`session::play`]
+    /// [`lesson::Lesson::open`]
+    Lesson,
+    /// [`hand_in::page`]
+    HandIn,
+    /// [`session::play`], with the goals of the lesson that it has [reached](lesson::Lesson::reached).
     Play,
     /// [`session::report`], as the text of an HTML file.
     Page,
@@ -69,6 +87,12 @@ pub struct Question {
     pub rule: String,
     /// Steps of the model, as a [path](raftlab_checker::browse::path).
     pub path: String,
+    /// Name or text of a lesson.
+    pub lesson: String,
+    /// Name of the learner.
+    pub name: String,
+    /// Tasks that the learner has solved.
+    pub solutions: Vec<hand_in::Solution>,
 }
 
 /// Reason why a call has no result.
@@ -82,19 +106,15 @@ pub struct Refused {
     pub is_too_large: bool,
 }
 
-/// Returns media type and text of the page's file with this path, such as `/` or `/lab/menus.js`.
-pub fn file(path: &str) -> Option<(&'static str, &'static str)> {
-    let script = |all: &[(&str, &'static str)], name| {
-        all.iter().find(|(known, _)| *known == name).map(|(_, text)| ("text/javascript", *text))
-    };
-    match path.rsplit_once('/')? {
-        ("", "") => Some(("text/html", include_str!("page/index.html"))),
-        ("", "lab.css") => Some(("text/css", include_str!("page/lab.css"))),
-        ("", "viewer.css") => Some(("text/css", viewer::STYLE)),
-        ("/lab", name) => script(&SCRIPTS, name),
-        ("/viewer", name) => script(&viewer::MODULES, name),
-        _ => None,
-    }
+/// Returns the page. It calls its server, unless the WebAssembly module is appended to it, as `build.sh` does.
+pub fn page() -> String {
+    let parts = [
+        ("{{version}}", env!("CARGO_PKG_VERSION").into()),
+        ("{{style}}", [viewer::STYLE, include_str!("page/lab.css")].concat()),
+        ("{{worker}}", include_str!("page/worker.js").into()),
+        ("{{script}}", viewer::script(&SCRIPTS)),
+    ];
+    viewer::fill(include_str!("page/index.html"), &parts)
 }
 
 /// Carries out a call, and returns its result as JSON.
@@ -102,15 +122,28 @@ pub fn file(path: &str) -> Option<(&'static str, &'static str)> {
 /// # Errors
 ///
 /// Those of the function that is called.
-pub fn answer(call: Call, question: &Question, cancel: &Cancel) -> Result<String, Refused> {
-    let Question { scenario, rule, path } = question;
+pub fn answer(
+    call: Call,
+    question: &Question,
+    cancel: &Cancel,
+    progress: Progress,
+) -> Result<String, Refused> {
+    let Question { scenario, rule, path, lesson, name, solutions } = question;
     // `to_string` reuses the viewer's code, which is optimized even in debug builds.
     let json = match call {
         Call::Catalogue => serde_json::to_string(&catalogue::catalogue()),
-        Call::Play => serde_json::to_string(&session::play(scenario, cancel)?),
+        Call::Lesson => serde_json::to_string(&lesson::Lesson::open(lesson)?),
+        Call::HandIn => serde_json::to_string(&hand_in::page(name, solutions, cancel)?),
+        Call::Play => {
+            let mut session = session::play(scenario, cancel)?;
+            if !lesson.is_empty() {
+                session.reached = lesson::Lesson::open(lesson)?.reached(&session);
+            }
+            serde_json::to_string(&session)
+        }
         Call::Page => serde_json::to_string(&viewer::page(&session::report(scenario, cancel)?)),
         Call::Counterexample => serde_json::to_string(&search::counterexample(rule)?),
-        Call::Break => serde_json::to_string(&search::violation(scenario, rule, cancel)?),
+        Call::Break => serde_json::to_string(&search::violation(scenario, rule, cancel, progress)?),
         Call::Follow => serde_json::to_string(&search::follow(scenario, rule, path, cancel)?),
     };
     json.map_err(Refused::new)
@@ -121,6 +154,11 @@ impl Refused {
     #[expect(clippy::needless_pass_by_value, reason = "for `map_err`")]
     pub fn new(error: impl ToString) -> Refused {
         Refused { error: error.to_string(), ..Refused::default() }
+    }
+
+    /// Creates the refusal of a line.
+    fn at(line: usize, why: &str) -> Refused {
+        Refused { line: Some(line), ..Refused::new(format!("Line {line}: {why}")) }
     }
 
     /// Creates the refusal of a call that has reached a limit.

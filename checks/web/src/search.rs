@@ -1,5 +1,6 @@
 //! Continues a session in the model checker: the shortest way to break the cluster without a rule, or steps that a
-//! person chooses. The model starts with the servers at the end of the scenario; messages on their way are lost.
+//! person chooses. The model starts with the servers at the end of the scenario; messages on their way are lost,
+//! links are healed, and crashed servers restart from their disks.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,6 +11,7 @@ use raftlab_checker::search::{Plan, search};
 use raftlab_checker::trace::Trace;
 use raftlab_checker::{browse, explain, stream};
 use raftlab_core::Features;
+use raftlab_explorer::Limit;
 use raftlab_judge::journals::{self, decode_commands, describe_command};
 use raftlab_model::{Action, Bounds, Event, RaftModel, Server, Setup, at, label, node};
 use raftlab_runner::Journals;
@@ -18,9 +20,9 @@ use raftlab_runner::report::replay;
 use raftlab_viewer::stream::{Message, Stream};
 use serde::Serialize;
 
-use crate::{Cancel, Refused, session, snapshots};
+use crate::{Cancel, Progress, Refused, session, snapshots};
 
-/// Maximum duration of a search.
+/// Maximum duration of a search on a server. In the browser, it runs until the person stops it.
 pub const DURATION_MAX: Duration = Duration::from_secs(30);
 
 /// Maximum size of the tables of a search. Figure 8 needs more than 64 MiB.
@@ -52,7 +54,8 @@ pub struct Searched {
     /// True if the property holds in all states within the bounds.
     pub holds: bool,
     states: u64,
-    seconds: f64,
+    /// True if the search ended at its limit of memory.
+    is_out_of_memory: bool,
 }
 
 /// Replays a counterexample of the gallery, which starts with a new cluster.
@@ -63,7 +66,7 @@ pub struct Searched {
 pub fn counterexample(rule: &str) -> Result<ShownExecution, Refused> {
     let entry = gallery::find(rule)?;
     let execution = Trace::parse(entry.trace).and_then(|trace| trace.replay()).map_err(Refused::new)?;
-    Ok(show(entry, &browse::model(entry.setup()), &execution))
+    Ok(show(Some(entry), &browse::model(entry.setup()), &execution))
 }
 
 /// Searches for the shortest violation without this rule, from the end of a scenario.
@@ -71,19 +74,24 @@ pub fn counterexample(rule: &str) -> Result<ShownExecution, Refused> {
 /// # Errors
 ///
 /// If there is no such rule, or the scenario cannot be played.
-pub fn violation(scenario: &str, rule: &str, cancel: &Cancel) -> Result<Searched, Refused> {
+pub fn violation(
+    scenario: &str,
+    rule: &str,
+    cancel: &Cancel,
+    progress: Progress,
+) -> Result<Searched, Refused> {
     let entry = gallery::find(rule)?;
     let setup = on_stage(scenario, entry.setup(), cancel)?;
     let (timeout, max_memory) = (Some(DURATION_MAX), Some(bytes_max(&setup)));
     let plan = Plan { timeout, max_memory, interrupt: Some(cancel.clone()), ..Plan::default() };
-    let result = search(entry.name, setup.clone(), &plan, &|_| ())?;
+    let result = search(entry.name, setup.clone(), &plan, &|now| progress(now.states))?;
     let execution = match &result.violation {
-        Some(violation) => show(entry, &browse::model(setup), &violation.execution),
+        Some(violation) => show(Some(entry), &browse::model(setup), &violation.execution),
         None => ShownExecution { path: None, ..counterexample(rule)? },
     };
-    let progress = &result.report.progress;
-    let (states, seconds) = (progress.states, progress.elapsed.as_secs_f64());
-    Ok(Searched { execution, holds: result.is_complete(), states, seconds })
+    let (states, is_out_of_memory) =
+        (result.report.progress.states, result.report.limit == Some(Limit::Memory));
+    Ok(Searched { execution, holds: result.is_complete(), states, is_out_of_memory })
 }
 
 /// Takes the steps of a [path](browse::path) in the [`model`].
@@ -98,7 +106,7 @@ pub fn follow(scenario: &str, rule: &str, path: &str, cancel: &Cancel) -> Result
     let model = model(scenario, rule, cancel)?;
     let execution =
         browse::follow(&model, path).ok_or_else(|| Refused::new(format!("{path} is not possible")))?;
-    Ok(show(gallery::find(rule)?, &model, &execution))
+    Ok(show(gallery::find(rule).ok(), &model, &execution))
 }
 
 /// Returns the model for browsing. It starts with a new cluster if the scenario is empty. If `rule` is empty, all rules
@@ -130,8 +138,10 @@ fn entries(servers: &[Server]) -> usize {
     servers.iter().map(entries).max().unwrap_or(0)
 }
 
-fn show(entry: &Counterexample, model: &RaftModel, execution: &Execution) -> ShownExecution {
-    let mut stream = entry.stream(&Execution { describe: describe_command, ..execution.clone() });
+fn show(entry: Option<&Counterexample>, model: &RaftModel, execution: &Execution) -> ShownExecution {
+    let readable = Execution { describe: describe_command, ..execution.clone() };
+    let mut stream =
+        entry.map_or_else(|| readable.stream("Steps that you choose", None), |entry| entry.stream(&readable));
     decode_commands(&mut stream);
     let path = browse::path(model, execution.steps.iter().map(|step| step.label.clone())).ok();
     let next = model.successors(execution.last()).iter().map(|(action, _)| describe(action)).collect();

@@ -18,7 +18,7 @@ use crate::{Cancel, Refused};
 
 /// Minimum period at the end of a session whose events include every heartbeat, in microseconds. The page simulates
 /// less than this ahead, so playback stays within the period.
-const RECENT_US: u64 = 10_000_000;
+const RECENT_US: u64 = 7_000_000;
 
 /// A time later than the end of any session, in microseconds: "never". JavaScript can represent it exactly.
 const NEVER_US: u64 = 1 << 50;
@@ -45,6 +45,8 @@ pub struct Session {
     pub end: u64,
     /// Time from which the events include every step, even heartbeats. If it changes, earlier events change too.
     pub all_events_from: u64,
+    /// Goals that are reached, if the session is an attempt at a task.
+    pub reached: Vec<crate::goal::Reached>,
 }
 
 /// A line of a scenario, and when it was carried out.
@@ -80,7 +82,11 @@ pub fn play(text: &str, cancel: &Cancel) -> Result<Session, Refused> {
     let lines = lines.collect();
     // Round down so that this time changes rarely: after each change, the page draws all events again.
     let all_events_from = if has_load { NEVER_US } else { (end / RECENT_US).saturating_sub(1) * RECENT_US };
-    let options = Options { all_events_from: Some(all_events_from), ..replay::options(&record) };
+    let options = Options {
+        all_events_from: Some(all_events_from),
+        keeps_changes: !has_load,
+        ..replay::options(&record)
+    };
     let has_failed = !record.panics.is_empty() || record.expectations.last().is_some_and(|last| !last.holds);
     let mut stream = Report::with(record, &journals, &options).stream();
     // Other verdicts are about checks that need metrics, or faults that have had no time to fire.
@@ -91,7 +97,7 @@ pub fn play(text: &str, cancel: &Cancel) -> Result<Session, Refused> {
     stream.summary.truncate(1);
     stream.details.clear();
     cut(&mut stream, end);
-    Ok(Session { stream, lines, is_final, end, all_events_from })
+    Ok(Session { stream, lines, is_final, end, all_events_from, reached: Vec::new() })
 }
 
 /// Plays a scenario exactly as `raftlab run` does, and returns its report, for a page that can be shared.
@@ -115,6 +121,9 @@ pub(crate) fn parse(text: &str) -> Result<Scenario, Refused> {
         let lines = error.mistakes.iter().map(|(line, mistake)| format!("Line {line}: {}", mistake.message));
         Refused { line: error.line(), ..Refused::new(lines.collect::<Vec<_>>().join("\n")) }
     };
+    if text.len() > crate::QUESTION_BYTES_MAX {
+        return Err(Refused::too_large());
+    }
     let mut scenario = Scenario::parse("session", text).map_err(refused)?;
     if scenario.about.is_empty() {
         scenario.about = "A simulated cluster".into();

@@ -6,8 +6,13 @@ use raftlab_runner::Verdict;
 use raftlab_web::{Call, Cancel, Question, answer, search, session};
 
 fn is_too_large(call: Call, scenario: &str) -> bool {
-    let question = Question { scenario: scenario.into(), rule: "persist-vote".into(), path: "/0".into() };
-    answer(call, &question, &Cancel::default()).is_err_and(|refused| refused.is_too_large)
+    let question = Question {
+        scenario: scenario.into(),
+        rule: "persist-vote".into(),
+        path: "/0".into(),
+        ..Question::default()
+    };
+    answer(call, &question, &Cancel::default(), &|_| ()).is_err_and(|refused| refused.is_too_large)
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Integration tests of the web lab's functions. The tests of `raftlab` try its server, and its page in a browser.
 
+mod lessons;
 mod limits;
 mod searches;
 mod sessions;

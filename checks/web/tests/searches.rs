@@ -11,7 +11,7 @@ fn violated(execution: &ShownExecution) -> Option<&str> {
 }
 
 fn search(scenario: &str, rule: &str) -> ShownExecution {
-    violation(scenario, rule, &Cancel::default()).expect(scenario).execution
+    violation(scenario, rule, &Cancel::default(), &|_| ()).expect(scenario).execution
 }
 
 #[test]

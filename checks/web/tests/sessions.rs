@@ -62,8 +62,8 @@ fn a_request_has_no_answer_before_the_end_of_a_session() {
 #[test]
 fn a_request_names_only_its_own_server() {
     let events = play("up 3\nput x 1 to n1\nget x\n").stream.events;
-    let texts: Vec<_> = events.into_iter().filter_map(|event| Some(event.request?.text)).collect();
-    assert_eq!(texts, ["write x = 1 through n1", "read x"]);
+    let servers: Vec<_> = events.into_iter().filter_map(|event| Some(event.request?.server)).collect();
+    assert_eq!(servers, [Some("n1".into()), None]);
 }
 
 #[test]
@@ -134,4 +134,17 @@ fn an_outage_under_load_shows_votes_and_no_latency() {
 fn a_failed_expectation_is_the_last_line_of_a_session() {
     let session = play("up 3\nexpect no leader within 1s\nwait 1s\n");
     assert_eq!(session.lines.last().map(|last| (last.step.line, last.span.until_us)), Some((2, session.end)));
+}
+
+/// Heartbeats are equal, so their content does not tell which one has arrived.
+#[test]
+fn no_message_is_shown_to_cross_a_partition() {
+    let stream = play("up 3\nmove-leader n1\nisolate n3\nwait 800ms\nheal\nwait 1s").stream;
+    for event in &stream.events {
+        let sent = stream
+            .events
+            .iter()
+            .find(|sent| sent.sent.iter().any(|message| Some(message.id) == event.delivered));
+        assert!(sent.is_none_or(|sent| event.at - sent.at < 10_000), "{event:?}");
+    }
 }

@@ -89,6 +89,7 @@ impl Clock {
 }
 
 /// Returns the time of the machine's monotonic clock, in microseconds. All processes of a machine share it.
+#[cfg(unix)]
 pub fn monotonic_micros() -> u64 {
     let now = rustix::time::clock_gettime(rustix::time::ClockId::Monotonic);
     let micros = i128::from(now.tv_sec) * 1_000_000 + i128::from(now.tv_nsec) / 1000;

@@ -6,14 +6,18 @@
 //! synced holds either its old or its new bytes. Creating, renaming or removing a file may be undone, until
 //! [`Disk::sync`] has returned.
 
+#[cfg(unix)]
 mod directory;
 mod memory;
+#[cfg(unix)]
 mod profile;
 
 use std::io;
 
+#[cfg(unix)]
 pub use directory::{Directory, LOCK, PROFILE, create_durably, replace_file, sync_parent};
 pub use memory::{Fault, MemoryDisk};
+#[cfg(unix)]
 pub use profile::SharedDiskFault;
 
 /// Number of bytes that the disk writes atomically.

@@ -133,6 +133,7 @@ impl Journal {
     /// # Errors
     ///
     /// Returns the operating system's error.
+    #[cfg(unix)]
     pub fn create(dir: &Path, identity: Identity) -> io::Result<(Journal, Recorder)> {
         Journal::create_with_clock(dir, identity, crate::clock::monotonic_micros)
     }

@@ -187,6 +187,8 @@ pub fn recent_state(
         unsynced: server.unsynced().map(ToString::to_string).collect(),
         broken: server.violation.as_ref().map(|broken| format!("{}: {}", broken.property, broken.why)),
         snapshot: raft.snapshot().map(|snapshot| snapshot.last.index.0),
+        snapshot_members: raft.snapshot().map(|snapshot| snapshot.membership.to_string()),
+        learners: raft.membership().learners().map(name).collect(),
         members: Some(raft.membership().to_string()),
         voters: raft.membership().voters().iter().map(name).collect(),
         ..ServerState::default()

@@ -95,12 +95,15 @@ mod api;
 mod compile;
 mod node;
 mod panics;
+mod platform;
 mod search;
 mod store;
 
 #[doc = include_str!("../TUTORIAL.md")]
 pub mod tutorial {}
 
+#[cfg(target_family = "wasm")]
+pub use crate::panics::CATCHER;
 pub use api::check::Vacuity;
 pub use api::error::{ACTORS_MAX, Error, PROPERTIES_MAX};
 pub use api::explorer::{Explorer, explore};

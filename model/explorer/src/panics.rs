@@ -21,6 +21,11 @@ thread_local! {
     static PRINT: Cell<Print> = const { Cell::new(Print::Always) };
 }
 
+/// The host's way to catch a panic for [`catch_panic`] in WebAssembly, which cannot unwind. It calls its argument, and
+/// returns the message of the panic, if there was one.
+#[cfg(target_family = "wasm")]
+pub static CATCHER: std::sync::OnceLock<fn(&mut dyn FnMut()) -> String> = std::sync::OnceLock::new();
+
 /// A guard that holds the previous setting, and restores it when it is dropped.
 pub(crate) struct Printing(Print);
 
@@ -31,6 +36,8 @@ impl Print {
         HOOK.call_once(|| {
             let (print, printed) = (panic::take_hook(), Mutex::new(BTreeSet::new()));
             panic::set_hook(Box::new(move |panic| match PRINT.get() {
+                // In WebAssembly, the hook is the only way to the message.
+                _ if cfg!(target_family = "wasm") => print(panic),
                 Print::Once if !printed.lock().insert(panic.location().map(ToString::to_string)) => {}
                 Print::Never => {}
                 Print::Always | Print::Once => print(panic),
@@ -58,6 +65,12 @@ pub(crate) fn catch<T>(function: impl FnOnce() -> T) -> Result<T, String> {
 ///
 /// Returns the payload of the panic, which the caller must report.
 pub fn catch_panic<T>(function: impl FnOnce() -> T) -> std::thread::Result<T> {
+    #[cfg(target_family = "wasm")]
+    if let Some(catch) = CATCHER.get() {
+        let (mut function, mut result) = (Some(function), None);
+        let message = catch(&mut || result = function.take().map(|function| function()));
+        return result.ok_or_else(|| Box::new(message) as Box<dyn Any + Send>);
+    }
     let _printing = Print::Never.set();
     panic::catch_unwind(AssertUnwindSafe(function))
 }

@@ -31,7 +31,7 @@ mod worker;
 use std::ops::Range;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 
@@ -47,6 +47,7 @@ use crate::api::error::Error;
 use crate::api::report::{Distribution, Level as Depth, Limit, Progress};
 use crate::api::settings::{Mode, Settings, Spill};
 use crate::compile::machine::Machine;
+use crate::platform::{HAS_THREADS, Instant};
 use crate::store::records::Records;
 use crate::store::visited::Visited;
 
@@ -54,6 +55,8 @@ use crate::store::visited::Visited;
 const UNIT_STATES: u32 = 256;
 /// Smallest level that is expanded by several threads. For fewer states, starting threads takes longer than it saves.
 const PARALLEL_MIN: u64 = 2048;
+/// Number of units that are expanded at once where there are no threads.
+const STRETCH_UNITS: usize = 4;
 /// Interval between progress reports.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -354,16 +357,22 @@ impl<'a, const W: usize> Search<'a, W> {
         partition: Option<&Partition<W>>,
         wait: &mut Wait<Self>,
     ) -> Result<Vec<Range<u32>>, Error> {
+        // Without a thread that watches, limits are checked and progress is reported between short stretches of work.
+        let (units, later) =
+            units.split_at(if HAS_THREADS { units.len() } else { units.len().min(STRETCH_UNITS) });
         let (limit, left) = self.with_level(units, partition, |search, workers, level| {
-            let limit = if partition.is_none() && states(units) < PARALLEL_MIN {
+            let limit = if !HAS_THREADS || (partition.is_none() && states(units) < PARALLEL_MIN) {
                 workers[0].run_safely(level);
                 Ok(None)
             } else {
                 search.run_threads(workers, level, wait)
             };
             let next = level.next_unit.load(Ordering::Relaxed).min(units.len());
-            (limit, [&level.left.lock(), &units[next..]].concat())
+            (limit, [&level.left.lock(), &units[next..], later].concat())
         });
+        if !HAS_THREADS {
+            self.settings.on_progress.iter().for_each(|report| report(&self.progress()));
+        }
         self.limit = self.is_full.then_some(Limit::States).or(limit?).or_else(|| self.reached_limit());
         Ok(split(&left))
     }
@@ -386,13 +395,12 @@ impl<'a, const W: usize> Search<'a, W> {
                     watcher.unpark();
                 });
             }
-            let (mut limit, mut interval, mut next_report) =
-                (None, Duration::from_micros(200), Instant::now());
+            let (mut limit, mut interval, mut reported) = (None, Duration::from_micros(200), Instant::now());
             while running.load(Ordering::Acquire) > 0 {
                 let waited = wait(self, interval);
-                if Instant::now() >= next_report {
+                if reported.elapsed() >= interval {
                     interval = (interval * 2).min(PROGRESS_INTERVAL);
-                    next_report = Instant::now() + interval;
+                    reported = Instant::now();
                     self.settings.on_progress.iter().for_each(|report| report(&self.progress()));
                     limit = limit.or_else(|| self.reached_limit());
                 }

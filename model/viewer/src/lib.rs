@@ -3,9 +3,9 @@
 //! A [`Stream`] describes the execution: the servers, and one event after the other. [`page`] returns the page,
 //! and [`draw`] has formats that stand still: text, SVG and Mermaid.
 //!
-//! The modules in `viewer/` run without a build step. A web server can serve [`STYLE`] and [`MODULES`] as they are, and
-//! its page imports `mount` from `main.js`. [`page`] joins them in one file instead, because browsers load no modules
-//! from files. For that, every import is on one line, and top-level names differ between modules.
+//! The modules in `viewer/` run without a build step. A page of your own has [`STYLE`] and [`script`], and calls
+//! `mount` from `main.js`. The modules are joined, because browsers load no modules from files.
+//! For that, every import is on one line, and top-level names differ between modules.
 
 pub mod draw;
 pub mod overview;
@@ -25,18 +25,19 @@ pub const BYTES_MAX: usize = 2_000_000;
 /// Text of the style sheet `viewer.css`.
 pub const STYLE: &str = include_str!("viewer/viewer.css");
 
-/// File name and text of each JavaScript module. A module follows those that it imports.
-pub const MODULES: [(&str, &str); 10] = [
-    ("dom.js", include_str!("viewer/dom.js")),
-    ("words.js", include_str!("viewer/words.js")),
-    ("timeline.js", include_str!("viewer/timeline.js")),
-    ("axis.js", include_str!("viewer/axis.js")),
-    ("stage.js", include_str!("viewer/stage.js")),
-    ("lanes.js", include_str!("viewer/lanes.js")),
-    ("events.js", include_str!("viewer/events.js")),
-    ("curves.js", include_str!("viewer/curves.js")),
-    ("player.js", include_str!("viewer/player.js")),
-    ("main.js", include_str!("viewer/main.js")),
+/// Text of each JavaScript module. A module follows those that it imports.
+const MODULES: [&str; 11] = [
+    include_str!("viewer/dom.js"),
+    include_str!("viewer/words.js"),
+    include_str!("viewer/timeline.js"),
+    include_str!("viewer/axis.js"),
+    include_str!("viewer/stage.js"),
+    include_str!("viewer/grid.js"),
+    include_str!("viewer/lanes.js"),
+    include_str!("viewer/events.js"),
+    include_str!("viewer/curves.js"),
+    include_str!("viewer/player.js"),
+    include_str!("viewer/main.js"),
 ];
 
 /// Returns a self-contained page that shows a stream.
@@ -51,7 +52,7 @@ pub fn page(stream: &Stream) -> String {
     let parts = [
         ("{{title}}", escape(&stream.title)),
         ("{{style}}", STYLE.to_string()),
-        ("{{script}}", script()),
+        ("{{script}}", script(&[])),
         ("{{data}}", data),
     ];
     fill(include_str!("viewer/index.html"), &parts)
@@ -78,9 +79,13 @@ pub fn page_within(mut stream: Stream, bytes_max: usize) -> String {
     }
 }
 
-/// Returns all modules as one, without their imports and exports.
-fn script() -> String {
-    let lines = MODULES.iter().flat_map(|(_, text)| text.lines()).filter(|line| !line.starts_with("import "));
+/// Returns the viewer's JavaScript modules and `others` as one, without their imports and exports.
+pub fn script(others: &[&str]) -> String {
+    let lines = MODULES
+        .iter()
+        .chain(others)
+        .flat_map(|text| text.lines())
+        .filter(|line| !line.starts_with("import "));
     lines.flat_map(|line| [line.strip_prefix("export ").unwrap_or(line), "\n"]).collect()
 }
 

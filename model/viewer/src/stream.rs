@@ -195,6 +195,12 @@ pub struct Request {
     pub text: String,
     /// The answer in a few words. `None` in the event in which the request is sent.
     pub answer: Option<String>,
+    /// The only server that gets the request. `None` if the client looks for the leader.
+    pub server: Option<String>,
+    /// True unless the request only reads.
+    pub is_write: bool,
+    /// Time since the request was sent, in microseconds.
+    pub took_us: u64,
     /// True if the request has succeeded.
     pub is_done: bool,
 }
@@ -278,12 +284,18 @@ pub struct ServerState {
     /// Index of the last entry that the snapshot contains.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub snapshot: Option<u64>,
+    /// Configuration inside the snapshot, in the notation of `members`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub snapshot_members: Option<String>,
     /// Configuration that the server uses: `{n1 n2 | n3}` has two voters and a learner.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub members: Option<String>,
     /// Voters of that configuration.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub voters: Vec<String>,
+    /// Learners of that configuration.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub learners: Vec<String>,
     /// Status of the process.
     #[serde(skip_serializing_if = "Status::is_running")]
     pub status: Status,

@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::convert::Infallible;
 use std::mem;
+use std::ops::Range;
 
 use raftlab_checker::explain::{self, Reason};
 use raftlab_checker::stream;
@@ -19,8 +20,11 @@ use super::properties::Violated;
 use super::sent_messages::fingerprint_of;
 use super::server::{Server, StepResult};
 
-/// Number of log entries that a state shows.
-const ENTRIES_MAX: usize = 5;
+/// Maximum number of log entries that a state shows.
+const ENTRIES_MAX: usize = 20;
+
+/// The same under load, where the entries look alike.
+const LOADED_ENTRIES_MAX: usize = 5;
 
 /// Maximum length of a message's description, in characters. Under load, a message can contain many entries.
 const TEXT_MAX: usize = 50;
@@ -45,8 +49,14 @@ pub struct Events {
     pub is_brief: bool,
     /// Time in microseconds from which all steps are kept: `is_brief` then becomes false.
     pub all_from: Option<u64>,
-    /// Messages on their way, by sender and receiver: their ids and fingerprints.
-    in_flight: BTreeMap<(NodeId, NodeId), VecDeque<(u64, u64)>>,
+    /// True if only heartbeats and their replies are left out while `is_brief`.
+    pub keeps_changes: bool,
+    /// Messages on their way, by sender and receiver: their ids, their fingerprints, and when they were sent.
+    in_flight: BTreeMap<(NodeId, NodeId), VecDeque<(u64, u64, u64)>>,
+    /// Time of the last step.
+    now: u64,
+    /// Periods in which a link loses all messages.
+    pub outages: Outages,
     messages: u64,
     /// Last state shown for each server, in two forms: the model's, for fast comparison, and the viewer's.
     states: BTreeMap<NodeId, (model::Server, ServerState)>,
@@ -66,6 +76,21 @@ pub struct Events {
     is_commit_due: bool,
     /// Times of the faults that the replay has not reached yet, in microseconds.
     faults: BTreeSet<u64>,
+}
+
+/// Periods in which a link is cut or its receiver is down, by sender and receiver. Times are in microseconds.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Outages(pub BTreeMap<(NodeId, NodeId), Vec<Range<u64>>>);
+
+impl Outages {
+    /// Returns whether a message that is on its way during `flight` meets an outage.
+    pub fn has_lost(&self, from: NodeId, to: NodeId, flight: Range<u64>) -> bool {
+        self.0
+            .get(&(from, to))
+            .into_iter()
+            .flatten()
+            .any(|outage| outage.start < flight.end && flight.start < outage.end)
+    }
 }
 
 /// The reason for a replayed step.
@@ -93,12 +118,15 @@ impl Events {
         done: &StepResult,
     ) {
         let Some(server) = servers.get(&id) else { return };
+        self.now = at;
         let started = done.restarts_timer.then(|| self.timers.insert(id, at)).flatten();
         let fires = matches!(cause, Cause::Input(Input::Timeout(Timer::Election)));
         let timeout = started.filter(|_| fires).map(|started| at.saturating_sub(started));
         let is_commit = server.raft().commit() > self.commit;
         self.commit = self.commit.max(server.raft().commit());
-        let is_key = is_key(cause, server, done) || self.is_named_step(cause);
+        let is_key = is_key(cause, server, done)
+            || self.is_named_step(cause)
+            || (self.keeps_changes && self.is_brief && changes_log(cause, server));
         let is_after_fault = self.faults.first().is_some_and(|fault| *fault < at);
         if is_after_fault {
             self.faults = self.faults.split_off(&at);
@@ -110,6 +138,10 @@ impl Events {
             let before = self.changed_states(servers, Some(id));
             self.catch_up(id, before);
         }
+        let delivered = match cause {
+            Cause::Input(Input::Receive { from, message }) => self.arrive(*from, id, message),
+            _ => None,
+        };
         let is_idle = matches!(cause, Cause::Input(Input::Timeout(Timer::Retry(_) | Timer::Quorum)))
             && done.sent.is_empty()
             && !is_key;
@@ -122,10 +154,6 @@ impl Events {
             return;
         }
         self.is_commit_due = is_key;
-        let delivered = match cause {
-            Cause::Input(Input::Receive { from, message }) => self.arrive(*from, id, message),
-            _ => None,
-        };
         let sent = self.send(id, &done.sent);
         self.changed.insert(id);
         let after = self.changed_states(servers, None);
@@ -239,13 +267,13 @@ impl Events {
 
     fn send(&mut self, from: NodeId, sent: &[(NodeId, raftlab_core::Message)]) -> Vec<Message> {
         let is_shown = |(_, message): &&(NodeId, raftlab_core::Message)| {
-            !self.is_brief || is_key_message(message) || has_named(message)
+            !self.is_brief || self.keeps_changes || is_key_message(message) || has_named(message)
         };
         let mut shown = Vec::new();
         for (to, message) in sent.iter().filter(is_shown) {
             self.messages += 1;
             let link = self.in_flight.entry((from, *to)).or_default();
-            link.push_back((self.messages, fingerprint_of(from, *to, message)));
+            link.push_back((self.messages, fingerprint_of(from, *to, message), self.now));
             if link.len() > IN_FLIGHT_MAX {
                 link.pop_front();
             }
@@ -258,10 +286,12 @@ impl Events {
 
     /// Removes an arriving message from those on their way, and returns its id. `None` if it is not one of them.
     fn arrive(&mut self, from: NodeId, to: NodeId, message: &raftlab_core::Message) -> Option<u64> {
-        let link = self.in_flight.get_mut(&(from, to))?;
+        let link = self.in_flight.get_mut(&(from, to)).filter(|link| !link.is_empty())?;
         let fingerprint = fingerprint_of(from, to, message);
-        let place = link.iter().position(|(_, sent)| *sent == fingerprint)?;
-        link.remove(place).map(|(id, _)| id)
+        // A retry equals the message that was lost before it.
+        let equal = link.iter().enumerate().filter(|(_, (_, sent, _))| *sent == fingerprint);
+        let (place, _) = equal.min_by_key(|(_, (.., at))| self.outages.has_lost(from, to, *at..self.now))?;
+        link.remove(place).map(|(id, ..)| id)
     }
 }
 
@@ -292,6 +322,15 @@ fn is_key(cause: Cause<'_>, server: &Server, done: &StepResult) -> bool {
         || !done.snapshots.is_empty()
         || standing(was) != standing(is)
         || was.membership() != is.membership()
+}
+
+/// Returns whether a step changes a log, what is durable or committed of it, or what a leader knows about it.
+fn changes_log(cause: Cause<'_>, server: &Server) -> bool {
+    let (was, is) = (&server.before, server.raft());
+    let matched = |raft: &Raft, peer| raft.progress(peer).map(|progress| progress.match_index);
+    matches!(cause, Cause::Input(Input::Persisted(_)))
+        || (was.log().last(), was.commit()) != (is.log().last(), is.commit())
+        || is.peers().any(|peer| matched(was, peer) != matched(is, peer))
 }
 
 /// Returns whether a message belongs to an election, a transfer, or the repair of a log.
@@ -391,7 +430,13 @@ fn model_event(input: &Input) -> model::Event {
 
 /// Returns the state of a server, with its newest log entries.
 fn state_of(server: &model::Server) -> ServerState {
-    let mut state = stream::recent_state(server, ENTRIES_MAX, describe_command);
+    let is_load = |entry: &Entry| {
+        let Payload::Command(command) = &entry.payload else { return false };
+        matches!(kv::Command::decode(command), Ok(kv::Command::Execute { .. })) && !is_named(command)
+    };
+    let has_load = server.raft().log().entries().iter().rev().take(ENTRIES_MAX).any(is_load);
+    let entries_max = if has_load { LOADED_ENTRIES_MAX } else { ENTRIES_MAX };
+    let mut state = stream::recent_state(server, entries_max, describe_command);
     make_readable(&mut state);
     state
 }

@@ -91,6 +91,8 @@ impl Run {
         let mut events =
             Events::new(steps > STEPS_WITH_ALL_EVENTS || all_events_from.is_some(), faults.clone());
         events.all_from = *all_events_from;
+        events.outages = self.options.outages.clone();
+        events.keeps_changes = self.options.keeps_changes;
         self.shown = (!is_verdict_only).then(|| (Figures::new(faults.clone()), events));
         let mut next_full_check = FULL_CHECK_INTERVAL;
         while let Some(journal) = self.earliest(&mut journals) {

@@ -1,19 +1,20 @@
-//! `raftlab assignment DIR`: a learner's hand-in. One page shows each guarantee of Raft at work, with the evidence of a run.
-//!
-//! The runs are simulated, so a teacher can repeat them: `raftlab assignment DIR --check` compares the results.
+//! `raftlab assignment`: checks the hand-in that a learner has saved in the web lab, or writes the complete example, which
+//! shows each guarantee of Raft at work with the evidence of a run.
 
 mod page;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use clap::{Args, ValueEnum};
+use clap::Args;
 use fs_err as fs;
 use raftlab_cli::Common;
 use raftlab_cli::console::{Console, fit};
-use raftlab_live::directory::{self, JOURNALS, PAGE};
+use raftlab_live::directory::{JOURNALS, PAGE};
 use raftlab_runner::Verdict;
 use raftlab_units::Failure;
+use raftlab_web::lesson::COURSE;
+use raftlab_web::{Cancel, hand_in};
 
 use self::page::{BEHAVIOURS, Runs, page};
 use super::run::Variant;
@@ -22,13 +23,13 @@ use super::start::{self, BackendKind, Start, is_good, print_verdict};
 /// The scenario that measures latencies. It runs alone, and its journals need five times the space of all others.
 const READS: &str = "reads";
 
-/// Arguments of `raftlab assignment`, which writes a learner's hand-in, or checks one.
+/// Arguments of `raftlab assignment`.
 #[derive(Clone, Debug, Args)]
 pub struct AssignmentArgs {
-    /// Directory for the page and its runs, new or empty
-    #[arg(value_name = "DIR")]
+    /// New directory for the complete example. With --check, the file that a learner saved under “Hand-in” in the web lab
+    #[arg(value_name = "PATH")]
     home: PathBuf,
-    /// Check a finished assignment: repeat its simulated runs, and compare the results with the files in DIR
+    /// Repeat the sessions in a hand-in, and say which behaviours they show. Prose is ignored. In a directory, repeat the example's simulated runs
     #[arg(long, conflicts_with = "on")]
     check: bool,
     /// Systems whose evidence is shown side by side: sim,etcd,hashicorp
@@ -36,10 +37,14 @@ pub struct AssignmentArgs {
     on: Vec<BackendKind>,
 }
 
-/// Writes an assignment, or checks one.
+/// Writes the example, or checks a hand-in.
 pub fn assignment(args: &AssignmentArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
     if args.check {
-        return check(&args.home, common.seed, console);
+        return if args.home.is_dir() {
+            check_example(&args.home, common.seed, console)
+        } else {
+            check(&args.home, console)
+        };
     }
     let systems: BTreeSet<_> = args.on.iter().copied().collect();
     for on in &systems {
@@ -110,38 +115,57 @@ fn play(
     Ok(runs)
 }
 
-/// Repeats the simulated runs of an assignment, and compares all their files. The others are judged again.
-fn check(dir: &Path, seed: Option<u64>, console: &Console) -> Result<u8, Failure> {
-    let given_page = fs::read_to_string(dir.join(PAGE))?;
-    let has_runs =
-        |on: &BackendKind| scenarios().iter().any(|scenario| dir.join(path(*on, scenario)).exists());
-    if !has_runs(&BackendKind::Sim) {
-        let dir = dir.display();
-        return Err(Failure::data(format!(
-            "{dir} has no simulated runs, and only those can be repeated: use --on sim,…"
-        )));
+/// Repeats the sessions of a hand-in, and prints what each one shows.
+fn check(file: &Path, console: &Console) -> Result<u8, Failure> {
+    let page = fs::read(file)?;
+    let solutions = hand_in::solutions(&String::from_utf8_lossy(&page)).filter(|all| !all.is_empty());
+    let solutions = solutions.ok_or_else(|| {
+        let advice = "pass the HTML file that “Hand-in” in the web lab saves";
+        Failure::data(format!("{} has no sessions, or they are damaged: {advice}", file.display()))
+    })?;
+    let (mut missing, mut failed) = (COURSE.iter().map(|(name, _)| *name).collect::<Vec<_>>(), 0);
+    for (number, solution) in (1..).zip(&solutions) {
+        let repeated = solution.repeat(&Cancel::default());
+        let is_solved = repeated.as_ref().is_ok_and(hand_in::Repeated::is_solved);
+        failed += usize::from(!is_solved);
+        missing.retain(|name| !is_solved || *name != solution.lesson);
+        let is_of_course = COURSE.iter().any(|(name, _)| *name == solution.lesson);
+        let text = match repeated {
+            Ok(repeated) => {
+                let hand_in::Repeated { lesson, servers, .. } = &repeated;
+                let origin = if is_of_course { "" } else { "Not of the course, with its own goals: " };
+                let evidence = repeated.evidence().collect::<Vec<_>>().join("\n    ");
+                format!(
+                    "{origin}{} ({servers} servers): {}\n    {evidence}",
+                    lesson.title,
+                    lesson.guarantees.join(", ")
+                )
+            }
+            Err(refused) => format!("Session {number} cannot be repeated: {}", refused.error),
+        };
+        console.print(&fit(&format!("{} {text}\n", if is_solved { '✔' } else { '✗' })));
     }
-    let repeated = tempfile::tempdir()?;
-    let mut runs =
-        BTreeMap::from([(BackendKind::Sim, play(BackendKind::Sim, scenarios(), repeated.path(), seed)?)]);
-    for on in
-        BackendKind::value_variants().iter().copied().filter(|on| *on != BackendKind::Sim && has_runs(on))
-    {
-        console.print(&format!("· Runs on {on} cannot be repeated: the page is compared with their files\n"));
-        for scenario in scenarios() {
-            let run = match start(on, scenario, seed)?.why_unsupported() {
-                Some(why) => Err(why),
-                None => Ok(directory::judge(&dir.join(path(on, scenario)))?),
-            };
-            runs.entry(on).or_default().insert(scenario, run);
-        }
+    if !missing.is_empty() {
+        console.print(&fit(&format!("· Not shown: {}\n", missing.join(", "))));
     }
-    let differences = BEHAVIOURS
-        .iter()
-        .map(|behaviour| (behaviour.title, difference(repeated.path(), dir, Path::new(behaviour.scenario))));
-    let of_page = ("The page itself", (given_page != page(&runs)).then(|| PAGE.into()));
-    let mut is_same = true;
-    for (title, file) in differences.chain([of_page]) {
+    let shown = format!(
+        "the sessions show {} of the course's {} behaviours",
+        COURSE.len() - missing.len(),
+        COURSE.len()
+    );
+    Ok(print_verdict(if failed == 0 { Verdict::Verified } else { Verdict::Unexpected }, &shown, console))
+}
+
+/// Repeats the simulated runs of the complete example, and compares their files. Its page may be changed.
+fn check_example(dir: &Path, seed: Option<u64>, console: &Console) -> Result<u8, Failure> {
+    if !scenarios().iter().any(|scenario| dir.join(scenario).exists()) {
+        let advice = "pass a learner's hand-in.html, or an example that was written with --on sim";
+        return Err(Failure::data(format!("{} has no simulated runs: {advice}", dir.display())));
+    }
+    let (repeated, mut is_same) = (tempfile::tempdir()?, true);
+    play(BackendKind::Sim, scenarios(), repeated.path(), seed)?;
+    for page::Behaviour { title, scenario, .. } in BEHAVIOURS {
+        let file = difference(repeated.path(), dir, Path::new(scenario));
         is_same &= file.is_none();
         console.print(&fit(&match file {
             Some(file) => format!("✗ {title}: {} is missing or changed\n", file.display()),

@@ -48,10 +48,11 @@ pub(super) fn up(
 pub(super) fn first_steps(cluster: &Cluster, dir: &Path) -> String {
     let endpoints: Vec<_> =
         cluster.run.record().servers.values().flatten().map(ToString::to_string).collect();
+    let page = crate::serve::in_background(dir).unwrap_or_else(|error| format!("no web page: {error}"));
     let (dir, first, all, next) =
         (dir.display(), &endpoints[0], endpoints.join(","), cluster.run.next_name());
     format!(
-        "run     {dir}\nlook    http://{first}/status\nclients {all}\ntry     raftlab put greeting hello\n        \
+        "run     {dir}\nwatch   {page}\nlook    http://{first}/status\nclients {all}\ntry     raftlab put greeting hello\n        \
          raftlab status\n        raftlab load 8 clients for 10s\n        raftlab kill leader\n        \
          raftlab start all\n        raftlab add {next}\n        raftlab do --help\n\
          end     raftlab down, or Ctrl-C: then the run is checked",

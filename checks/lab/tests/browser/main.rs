@@ -1,16 +1,19 @@
-//! Typical use of the web lab in Chromium, at the width of a laptop and of a phone.
+//! Typical use of the web lab in Chromium, at the width of a laptop and of a phone. The tests open the single file from
+//! disk, unless they are about what `raftlab serve` adds.
 
+mod course;
 mod page;
 
 use std::fs;
 
 use page::{END, HOME, LEFT, Lab, Page};
+use raftlab_scenario::plan::Plan;
+use serde_json::{Value, json};
 
 /// Runs a test in a window of this width, and then checks the browser's console for errors.
-fn at_width(width: u64, test: fn(&Lab, &Page)) {
-    let lab = Lab::serve();
-    let page = Page::open(&lab, width);
-    test(&lab, &page);
+fn at_width(width: u64, lab: &Lab, test: fn(&Lab, &Page)) {
+    let page = Page::open(lab, width);
+    test(lab, &page);
     page.close();
 }
 
@@ -20,13 +23,13 @@ macro_rules! at_both_widths {
         mod $name {
             #[test]
             fn laptop() {
-                super::at_width(1280, super::$name);
+                super::at_width(1280, &super::Lab::file(), super::$name);
             }
 
             #[test]
             $(#[$phone])*
             fn phone() {
-                super::at_width(400, super::$name);
+                super::at_width(400, &super::Lab::file(), super::$name);
             }
         }
     )*};
@@ -37,7 +40,9 @@ at_both_widths! {
     a_cluster_replaces_a_leader_that_crashes,
     the_state_of_a_server_opens_in_sight,
     #[ignore = "slow"] a_scenario_plays,
-    #[ignore = "slow"] a_story_soon_reaches_its_point,
+    seven_servers_fit_on_one_screen,
+    #[ignore = "slow"] a_search_shows_progress_can_be_stopped_and_ends_at_its_limit,
+    #[ignore = "slow"] the_next_steps_are_shown_in_place,
     #[ignore = "slow"] two_quick_actions_both_take_effect,
     #[ignore = "slow"] a_write_through_an_isolated_leader_is_not_confirmed,
     #[ignore = "slow"] a_change_in_the_past_replaces_the_future,
@@ -45,12 +50,105 @@ at_both_widths! {
     #[ignore = "slow"] a_counterexample_can_be_continued_differently,
     #[ignore = "slow"] raftlab_run_repeats_a_saved_session,
     #[ignore = "slow"] a_mistake_in_a_scenario_is_shown_with_its_line,
-    #[ignore = "slow"] a_recorded_run_opens_even_if_its_journals_were_deleted,
+}
+
+#[test]
+fn a_server_has_the_same_page_and_recorded_runs() {
+    at_width(1280, &Lab::serve(), |lab, page| {
+        a_recorded_run_opens_even_if_its_journals_were_deleted(lab, page);
+        // A link on another site.
+        page.visit(&format!("data:text/html,<a href='{}%23lesson=write'>lesson</a>", lab.url));
+        page.click("lesson");
+        page.see("1. A replicated write");
+        page.click("What else can happen next?");
+        page.see("stateright’s Explorer");
+        page.visit(&lab.url);
+        the_checker_finds_figure_8_when_the_rule_is_disabled(lab, page);
+    });
+}
+
+/// WebAssembly has 32 bits, and cannot unwind a panic.
+#[test]
+fn a_session_is_the_same_run_in_the_browser_as_with_raftlab_run() {
+    at_width(1280, &Lab::file(), |lab, page| {
+        let stream = |page: &str| -> Value {
+            let data = page.split_once("id=\"data\">").and_then(|(_, rest)| rest.split_once("</script>"));
+            serde_json::from_str(data.expect("a stream").0).expect("JSON")
+        };
+        let random = (1..=10).map(|seed| {
+            let mut plan = Plan::simulated(seed, std::time::Duration::from_secs(5));
+            plan.flags += if seed > 6 { " --without majority-commits" } else { "" };
+            plan.text()
+        });
+        start_cluster(page);
+        open_text(page);
+        for text in raftlab_web::lesson::COURSE.iter().map(|(_, text)| text.to_string()).chain(random) {
+            page.evaluate(&format!("document.querySelector('#text textarea').value = {}", json!(text)));
+            page.click("Save as a report");
+            let in_browser = stream(&lab.saved(page, "session.html"));
+            fs::remove_file(lab.dir.path().join("session.html")).expect("a file");
+            fs::write(lab.dir.path().join("session.scenario"), &text).expect("a file");
+            lab.run(&["run", "session.scenario"]);
+            let native = stream(&lab.saved(page, "runs/latest/index.html"));
+            assert!(native["events"][0].is_object());
+            for part in ["events", "faults", "curves"] {
+                assert!(in_browser[part] == native[part], "the {part} differ:\n{text}");
+            }
+        }
+    });
+}
+
+#[test]
+fn every_counterexample_opens_with_its_conclusion_in_sight() {
+    at_width(1280, &Lab::file(), |_, page| {
+        page.see("Start the course");
+        for entry in raftlab_checker::gallery::all() {
+            page.link(&json!({ "counterexample": entry.name, "at": 1000 }));
+            page.see(&entry.title.replace('`', ""));
+            page.see(&format!("“{}” is violated", entry.property));
+            page.check_screens();
+        }
+    });
+}
+
+fn seven_servers_fit_on_one_screen(_: &Lab, page: &Page) {
+    page.click("7");
+    page.leader(&[]);
+    page.click("Partition");
+    page.choose("Group of n7", "C");
+    page.click("Split the network");
+    page.see("n7: 1 of 7, lacks quorum 4");
+    page.see("7 voters · quorum 4 · tolerates 3 failures");
+    page.check_screens();
+}
+
+fn a_search_shows_progress_can_be_stopped_and_ends_at_its_limit(_: &Lab, page: &Page) {
+    page.link(&json!({ "scenario": "up 7 --without commit-own-term\nkill n7\nwait 1s", "at": 9_000_000 }));
+    page.click("Break it");
+    page.see("The checker first restarts n7, which had crashed. Searching");
+    page.see("states in");
+    page.click("Stop");
+    page.wait("the end of the worker", || {
+        let targets = page.devtools("Target.getTargets", &json!({}));
+        let workers = targets["targetInfos"].as_array()?.iter().filter(|target| target["type"] == "worker");
+        (workers.count() == 1).then_some(())
+    });
+    page.click("Break it");
+    page.see("The search reached its limit of memory");
+}
+
+fn the_next_steps_are_shown_in_place(_: &Lab, page: &Page) {
+    page.link(&json!({ "scenario": "up 3\nmove-leader n1\nwait 1s", "at": 9_000_000 }));
+    page.click("What else can happen next?");
+    page.click("the election timer of n2 fires");
+    page.click("Undo the last step");
+    page.see("All guarantees hold");
 }
 
 /// Starts three servers, and returns the leader.
 fn start_cluster(page: &Page) -> String {
     page.click("3");
+    page.click("Dismiss");
     page.choose("Speed", "fast");
     page.leader(&[])
 }
@@ -58,23 +156,16 @@ fn start_cluster(page: &Page) -> String {
 /// Pauses the session, so that nothing moves on the page, and opens its text.
 fn open_text(page: &Page) {
     page.click("Pause (space)");
-    page.click("Save, share or edit this session");
+    page.click("Text");
 }
 
 fn a_scenario_plays(_: &Lab, page: &Page) {
-    page.click("A new leader");
+    page.click("24 scenarios with the settings of production");
+    page.click("election");
     page.see("The leader is killed");
-    page.see("raftlab run election");
+    page.see("All guarantees hold");
     page.wait("the crash", || page.servers().iter().any(|server| server.contains(": Down")).then_some(()));
     page.leader(&[]);
-}
-
-fn a_story_soon_reaches_its_point(_: &Lab, page: &Page) {
-    page.click("The truncated write");
-    page.wait("the deleted entry", || {
-        let current = page.evaluate("document.querySelector('[aria-current=step]')?.textContent");
-        current.as_str().is_some_and(|event| event.contains("n1 deletes")).then_some(())
-    });
 }
 
 fn two_quick_actions_both_take_effect(_: &Lab, page: &Page) {
@@ -106,13 +197,11 @@ fn a_write_through_an_isolated_leader_is_not_confirmed(_: &Lab, page: &Page) {
     let leader = start_cluster(page);
     page.click(&leader);
     page.click("Isolate");
-    page.see("isolated");
+    page.see("lacks quorum");
     page.click(&leader);
     page.click("Write through it");
     page.leader(&[&leader]);
-    // Once the leader has noticed its isolation, it refuses the write.
-    let outcome = page.outcome(&format!("write x = 1 through {leader}"));
-    assert!(["unknown", "failed"].contains(&outcome.as_str()), "{outcome}");
+    assert_eq!(page.outcome("write x = 1"), "unconfirmed");
     // The majority still confirms writes.
     page.click("Write");
     assert_eq!(page.outcome("write x = 2"), "done");
@@ -138,7 +227,7 @@ fn a_change_in_the_past_replaces_the_future(_: &Lab, page: &Page) {
 
 fn the_checker_finds_figure_8_when_the_rule_is_disabled(_: &Lab, page: &Page) {
     start_cluster(page);
-    page.click("Disable a rule…");
+    page.click("Rules");
     page.fill("Search the rules", "commit-own-term");
     page.click("Disable");
     page.see("Disabled: A leader commits an entry by counting replicas only if the entry is from its current term.");
@@ -150,7 +239,7 @@ fn the_checker_finds_figure_8_when_the_rule_is_disabled(_: &Lab, page: &Page) {
 }
 
 fn a_counterexample_can_be_continued_differently(_: &Lab, page: &Page) {
-    page.click("Figure 8");
+    page.click("The lost commit");
     page.see("Can you do it yourself?");
     page.press(HOME);
     page.click("n1");
@@ -167,10 +256,9 @@ fn raftlab_run_repeats_a_saved_session(lab: &Lab, page: &Page) {
     page.leader(&[&leader]);
     open_text(page);
     page.click("Save");
-    let file = lab.dir.path().join("session.scenario");
-    let text = page.wait("the saved file", || fs::read_to_string(&file).ok().filter(|text| !text.is_empty()));
+    let text = lab.saved(page, "session.scenario");
     assert!(text.contains(&format!("kill {leader}")), "{text}");
-    let (code, output) = lab.run("session.scenario");
+    let (code, output) = lab.run(&["run", "session.scenario"]);
     assert_eq!(code, Some(0), "{text}\n{output}");
 }
 
@@ -178,17 +266,17 @@ fn a_mistake_in_a_scenario_is_shown_with_its_line(_: &Lab, page: &Page) {
     start_cluster(page);
     open_text(page);
     page.fill("Scenario", "up 3\nwait 1s\nkil leader\n");
-    page.click("Run the edited text");
+    page.click("Run this text");
     page.see("Line 3: kil is not a command; did you mean kill");
     assert_eq!(page.evaluate("getSelection().toString()"), "kil leader");
 }
 
 fn a_recorded_run_opens_even_if_its_journals_were_deleted(lab: &Lab, page: &Page) {
-    assert_eq!(lab.run("survives").0, Some(0));
+    assert_eq!(lab.run(&["run", "survives"]).0, Some(0));
     page.evaluate("location.reload()");
     page.click("Recorded runs");
     page.click("survives");
-    page.see("← Stories");
+    page.see("← Course");
     page.see("VERIFIED");
     let record = lab.dir.path().join("runs/latest/record.jsonl");
     let trimmed = fs::read_to_string(&record).expect("a record") + "{\"at_us\":0,\"fact\":\"trimmed\"}\n";

@@ -4,6 +4,7 @@
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::os::unix::fs::MetadataExt;
+use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -15,6 +16,8 @@ use tempfile::TempDir;
 pub const END: &str = "\u{e010}";
 pub const HOME: &str = "\u{e011}";
 pub const LEFT: &str = "\u{e012}";
+pub const TAB: &str = "\u{e004}";
+pub const ENTER: &str = "\u{e007}";
 const SELECT_ALL: &str = "\u{e009}a\u{e000}";
 
 /// Timeout of each wait.
@@ -57,11 +60,11 @@ impl Drop for Process {
     }
 }
 
-/// `raftlab serve` in a new directory.
+/// The single file, or `raftlab serve`, with a new directory.
 pub struct Lab {
-    _server: Process,
-    /// Address and port.
-    address: String,
+    _server: Option<Process>,
+    /// Address of the first page.
+    pub url: String,
     /// Working directory, in which browsers save files, too.
     pub dir: TempDir,
 }
@@ -72,12 +75,31 @@ impl Lab {
         let dir = TempDir::new().expect("a temporary directory");
         let serve = ["serve", "--no-open", "--addr", "127.0.0.1:0"];
         let (server, address) = Process::start(lab().args(serve).current_dir(&dir), "http://");
-        Lab { _server: server, address, dir }
+        Lab { _server: Some(server), url: format!("http://{address}/"), dir }
     }
 
-    /// Returns the exit code and the output of `raftlab run FILE`.
-    pub fn run(&self, file: &str) -> (Option<i32>, String) {
-        let output = lab().args(["run", file]).current_dir(&self.dir).output().expect("`raftlab run` starts");
+    /// Uses the file that `checks/web/build.sh` has built, or the one that `RAFTLAB_PAGE` names.
+    pub fn file() -> Lab {
+        let built = Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("raftlab.html");
+        let file = std::env::var_os("RAFTLAB_PAGE").map_or(built, Into::into);
+        let file = file.canonicalize().expect("the page is built: run checks/web/build.sh first");
+        Lab {
+            _server: None,
+            url: format!("file://{}", file.display()),
+            dir: TempDir::new().expect("a directory"),
+        }
+    }
+
+    /// Waits until the browser has saved a file, and returns its text.
+    pub fn saved(&self, page: &Page, name: &str) -> String {
+        page.wait(name, || {
+            std::fs::read_to_string(self.dir.path().join(name)).ok().filter(|text| !text.is_empty())
+        })
+    }
+
+    /// Returns the exit code and the output of `raftlab`.
+    pub fn run(&self, arguments: &[&str]) -> (Option<i32>, String) {
+        let output = lab().args(arguments).current_dir(&self.dir).output().expect("`raftlab run` starts");
         (output.status.code(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into())
     }
 }
@@ -108,12 +130,12 @@ impl Page {
         }
         let is_phone = width < 500;
         let screen =
-            json!({ "width": width, "height": 900, "pixelRatio": 1, "touch": is_phone, "mobile": is_phone });
+            json!({ "width": width, "height": 800, "pixelRatio": 1, "touch": is_phone, "mobile": is_phone });
         let capabilities = json!({
             "goog:chromeOptions": {
                 "args": flags,
                 "mobileEmulation": { "deviceMetrics": screen },
-                "prefs": { "download.default_directory": lab.dir.path() },
+                "prefs": { "download.default_directory": lab.dir.path(), "profile.default_content_setting_values.automatic_downloads": 1 },
             },
             "goog:loggingPrefs": { "browser": "ALL" },
         });
@@ -125,8 +147,42 @@ impl Page {
             .post("", &json!({ "capabilities": { "alwaysMatch": capabilities } }))
             .expect("Chromium starts");
         page.session = format!("/session/{}", started["sessionId"].as_str().expect("a session"));
-        page.post("/url", &json!({ "url": format!("http://{}", lab.address) })).expect("the page opens");
+        page.visit(&lab.url);
         page
+    }
+
+    /// Goes to an address.
+    pub fn visit(&self, url: &str) {
+        self.post("/url", &json!({ "url": url })).expect("the page opens");
+    }
+
+    /// Follows a link into the lab, with these parts after the `#`.
+    pub fn link(&self, parts: &Value) {
+        self.evaluate(&format!("location.hash = String(new URLSearchParams({parts}))"));
+    }
+
+    /// Sends a command of Chromium's own protocol.
+    pub fn devtools(&self, command: &str, parameters: &Value) -> Value {
+        self.post("/goog/cdp/execute", &json!({ "cmd": command, "params": parameters })).expect(command)
+    }
+
+    /// Waits until a JavaScript expression is true.
+    pub fn until(&self, expression: &str) {
+        self.wait(expression, || (self.evaluate(&format!("Boolean({expression})")) == true).then_some(()));
+    }
+
+    /// Checks that caption, stage, logs and controls are inside the windows of three laptops, and do not overlap.
+    pub fn check_screens(&self) {
+        if self.width < 500 {
+            return self.check_width();
+        }
+        for (width, height) in [(1920, 1080), (1366, 657), (self.width, 800)] {
+            let metrics =
+                json!({ "width": width, "height": height, "deviceScaleFactor": 1, "mobile": false });
+            self.devtools("Emulation.setDeviceMetricsOverride", &metrics);
+            let hidden = self.evaluate(&format!("({})", include_str!("hidden.js")));
+            assert_eq!(hidden, json!([]), "at {width} × {height}: {}", self.text());
+        }
     }
 
     /// Sends a command of the session to the driver, and returns its value or its error.
@@ -175,8 +231,8 @@ impl Page {
     /// name.
     pub fn click(&self, name: &str) {
         let clickable = "self::a or self::button or self::summary or @role='button'";
-        let label = format!("@aria-label='{name}' or starts-with(@aria-label, '{name}: ')");
-        let text = format!("normalize-space()='{name}' or strong='{name}'");
+        let label = format!("@aria-label={name:?} or starts-with(@aria-label, \"{name}: \")");
+        let text = format!("normalize-space()={name:?} or strong={name:?}");
         self.on(&format!("//*[{clickable}][{label} or {text}]"), None);
         self.check_width();
     }
@@ -193,8 +249,12 @@ impl Page {
 
     /// Presses a key.
     pub fn press(&self, key: &str) {
-        let active = element(&self.command("GET", "/element/active", "").expect("an element has the focus"));
-        self.post(&format!("{active}/value"), &json!({ "text": key })).expect("the key is pressed");
+        let actions = ["keyDown", "keyUp"].map(|kind| json!({ "type": kind, "value": key }));
+        self.post(
+            "/actions",
+            &json!({ "actions": [{ "type": "key", "id": "keyboard", "actions": actions }] }),
+        )
+        .expect("the key is pressed");
     }
 
     /// Clicks the first visible element that an `XPath` finds, and types keys into it. Repeats that until it succeeds.
@@ -221,7 +281,7 @@ impl Page {
     /// Returns the labels of the servers on the stage, such as `n1: Leader, term 1`.
     pub fn servers(&self) -> Vec<String> {
         let labels = self.evaluate(
-            "[...document.querySelectorAll('[role=group] [role=button]')].map((one) => one.ariaLabel || '')",
+            "[...document.querySelectorAll('.rv-server:not([style*=none])')].map((one) => one.ariaLabel || '')",
         );
         let labels = labels.as_array().into_iter().flatten().filter_map(Value::as_str);
         labels.filter(|label| label.starts_with('n')).map(String::from).collect()
@@ -241,7 +301,7 @@ impl Page {
     pub fn outcome(&self, request: &str) -> String {
         let list = "[...document.querySelectorAll('[aria-label=\"Requests of clients\"] li')]";
         let outcomes = format!(
-            "Object.fromEntries({list}.map((one) => [one.firstChild.textContent, one.lastChild.textContent]))"
+            "Object.fromEntries({list}.map((one) => [one.firstChild.textContent, one.className.slice(3)]))"
         );
         self.wait(request, || {
             let outcome = self.evaluate(&outcomes)[request].as_str()?.to_string();

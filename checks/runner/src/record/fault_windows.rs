@@ -1,5 +1,6 @@
 //! Fault windows: when each fault was in force.
 
+use raftlab_core::NodeId;
 use raftlab_node::chaos::{DiskFault, LinkFault};
 use raftlab_observe::Span;
 use raftlab_scenario::{Fault, Injection};
@@ -116,9 +117,13 @@ impl FaultWindow {
 
     /// Returns the links that the fault cuts: sender and receiver.
     pub fn cut_links(&self, record: &Record) -> Vec<(String, String)> {
+        self.cut_ids(record).iter().map(|(from, to)| (from.to_string(), to.to_string())).collect()
+    }
+
+    pub(crate) fn cut_ids(&self, record: &Record) -> Vec<(NodeId, NodeId)> {
         let all: Vec<_> = record.servers.keys().copied().collect();
         let cut = |injection| match injection {
-            Injection::Link(from, to, fault) if fault.cut => Some((from.to_string(), to.to_string())),
+            Injection::Link(from, to, fault) if fault.cut => Some((from, to)),
             _ => None,
         };
         self.change.fault().into_iter().flat_map(|fault| fault.injections(&all)).filter_map(cut).collect()

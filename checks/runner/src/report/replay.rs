@@ -11,6 +11,7 @@ use raftlab_viewer::Verdict;
 
 use super::{Check, CheckResult, observed};
 use crate::cluster::measure;
+use crate::record::fault_windows::fault_windows;
 use crate::record::{Journals, Record, ServerFailure};
 use crate::simulated::spec;
 
@@ -110,6 +111,13 @@ pub fn options(record: &Record) -> Options {
         } else if change.is_stop() || change.crashed.is_some() {
             started.remove(&server);
             *options.starts.entry(server).or_default() += 1;
+        }
+    }
+    for window in fault_windows(record) {
+        let down = window.change.server.filter(|_| window.change.is_down());
+        let to_down = record.servers.keys().filter_map(|from| Some((*from, down?)));
+        for link in to_down.chain(window.cut_ids(record)) {
+            options.outages.0.entry(link).or_default().push(window.span.from_us..window.span.until_us);
         }
     }
     options.is_running = !record.is_ended();

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use raftlab_judge::journals::Outages;
 use raftlab_node::operation::{Action, Operation, Outcome};
 use raftlab_node::role::Role;
 use raftlab_observe::{Sample, Second};
@@ -103,7 +104,7 @@ fn events(report: &Report) -> Vec<Event> {
     let steps = replayed.iter().flat_map(|events| events.list.iter().cloned());
     events.extend(requests.chain(steps).map(|event| (None, event)));
     events.sort_by_key(|(_, event)| event.at);
-    link_faults(&mut events);
+    link_faults(&mut events, replayed.map_or(&Outages::default(), |replayed| &replayed.outages));
     let mut events: Vec<_> = events.into_iter().map(|(_, event)| event).collect();
     // Add no end event while the cluster runs: the page appends later events to those that it has.
     let end = replayed.and_then(|events| events.end.clone()).filter(|_| record.is_ended());
@@ -215,11 +216,13 @@ fn request_events(report: &Report, request: &Operation) -> Vec<Event> {
     // Clients get their numbers in the order of the scenario's lines. Names can repeat.
     let earlier = report.record.request_names.range(..request.client).count();
     let to = report.record.setup.requests().nth(earlier).and_then(|line| line.to);
-    let text = to.map_or(asks.clone(), |server| format!("{asks} through {server}"));
-    let client_event = |at, label, answer: Option<String>| Event {
+    let client_event = |at: u64, label, answer: Option<String>| Event {
         request: Some(Request {
             client: request.client,
-            text: text.clone(),
+            text: asks.clone(),
+            server: to.map(|server| server.to_string()),
+            is_write: request.action != Action::Get,
+            took_us: at.saturating_sub(request.start_us),
             is_done: answer.is_some() && request.is_done(),
             answer,
         }),
@@ -344,9 +347,9 @@ fn set_status(Stream { initial, events, .. }: &mut Stream) {
 
 /// Shows the effects of faults that a scenario causes by hand: which message `drop n1 n2 2` drops (the second on its way
 /// from n1 to n2), and why a timer fires after `timeout n1`.
-fn link_faults(events: &mut [(Option<&Fault>, Event)]) {
+fn link_faults(events: &mut [(Option<&Fault>, Event)], outages: &Outages) {
     let has_drops = events.iter().any(|(fault, _)| matches!(fault, Some(Fault::Drop { .. })));
-    let (mut in_flight, mut fired) = (Vec::<stream::Message>::new(), None);
+    let (mut in_flight, mut fired) = (Vec::<(u64, stream::Message)>::new(), None);
     for (fault, event) in events {
         if event.kind == Kind::Timeout && event.server == fired {
             event.because = vec!["the scenario fires it now".to_string()];
@@ -354,12 +357,19 @@ fn link_faults(events: &mut [(Option<&Fault>, Event)]) {
         }
         fired = event.server.clone().filter(|_| matches!(fault, Some(Fault::Timeout(_))));
         if let Some(Fault::Drop { from, to, place }) = fault {
+            let is_lost = |at| {
+                from.server()
+                    .zip(to.server())
+                    .is_some_and(|(from, to)| outages.has_lost(from, to, at..event.at))
+            };
             let (from, to) = (from.to_string(), to.to_string());
-            let mut on_link = in_flight.iter().filter(|message| message.from == from && message.to == to);
-            event.dropped = on_link.nth(place.saturating_sub(1)).map(|message| message.id);
+            let mut on_link = in_flight
+                .iter()
+                .filter(|(at, message)| message.from == from && message.to == to && !is_lost(*at));
+            event.dropped = on_link.nth(place.saturating_sub(1)).map(|(_, message)| message.id);
         }
-        in_flight.retain(|message| ![event.delivered, event.dropped].contains(&Some(message.id)));
-        in_flight.extend(event.sent.iter().filter(|_| has_drops).cloned());
+        in_flight.retain(|(_, message)| ![event.delivered, event.dropped].contains(&Some(message.id)));
+        in_flight.extend(event.sent.iter().filter(|_| has_drops).map(|message| (event.at, message.clone())));
     }
 }
 

@@ -4,24 +4,31 @@
 import { html, marked } from "../viewer/dom.js";
 import { mount } from "../viewer/main.js";
 import { plainText, timeText } from "../viewer/words.js";
-import { abandon, call, request } from "./api.js";
-import { address, drawHome, shortTitle, storyLink } from "./home.js";
-import { boxOf, linkChoices, messageChoices, openMenu, serverChoices } from "./menus.js";
-import { clientLine, disabledRule, extended, isKind, upTo, withoutRule } from "./scenario.js";
+import { abandon, call, hasServer, request } from "./api.js";
+import { DEMO, address, drawHome } from "./home.js";
+import { drawGoals, drawSlide, judge, openHandIn, saveHandIn } from "./lesson.js";
+import { boxOf, linkChoices, messageChoices, openMenu, partitionForm, serverChoices, settingsForm } from "./menus.js";
+import { complain, download, drawSyntax, find, openPanel, openRules, say, selectLine, tool } from "./panels.js";
+import { clientLine, disabledRule, extended, isKind, newCluster, upTo, withoutRule } from "./scenario.js";
 
-const find = (selector) => document.querySelector(selector);
 const secondsText = (us) => timeText(us, "us");
-// Simulated time in microseconds: during playback, the scenario is extended by `AHEAD` at a time. Playback stops after
-// `IDLE` without a user action.
-const AHEAD = 6e6;
-const IDLE = 60e6;
+// Simulated time in microseconds: during playback, the scenario is extended by `STRETCH` at a time. Outside of lessons,
+// playback stops after `IDLE` without a user action.
+const STRETCH = 4e6;
+const IDLE = 20e6;
 
 let catalogue = null;
 let viewer = null;
 // The simulated scenario: its text, lines and whole stream. `null` for recordings.
 let run = null;
+// The open lesson, with its `source` (a name or a text), and its `slide` and that slide's `number`.
+let lesson = null;
 // The model checker's world behind a counterexample: scenario, disabled rule, and path in stateright's Explorer.
 let world = null;
+// Address of what the page shows. It differs from the browser's while something else is opened.
+let shownAddress = null;
+// The scenario that the next click is likely to ask for: its text, the run before it, and a promise of its result.
+let prepared = null;
 let stopsAt = 0;
 let remembering = 0;
 let speed = "1";
@@ -29,90 +36,117 @@ let speed = "1";
 let opening = null;
 let acting = Promise.resolve();
 
-const operations = html("ul", { class: "operations", "aria-label": "Requests of clients" });
-const editor = html("textarea", { spellcheck: "false", rows: 12, "aria-label": "Scenario" });
-const tool = (text, action) => html("button", { type: "button", onclick: action }, text);
-const script = html("details", { class: "rv-details", ontoggle: () => (editor.value = run.text) },
-  html("summary", {}, "Save, share or edit this session"), editor,
-  html("div", { class: "tools" }, tool("Run the edited text", () => inTurn(() => change(editor.value, 0, { plays: true }))), tool("Save", save), tool("Share as a page", share)));
-const footer = html("div", {}, operations, script);
+const [tools, editor] = [find("#tools"), find("#text textarea")];
 
 // Does something to the session as soon as earlier actions are done, so that it applies to their result.
 function inTurn(action) {
-  acting = acting.then(() => opening).then(() => run && action()).catch(complain);
+  document.body.ariaBusy = true;
+  const turn = acting.then(() => opening).then(() => run && action()).catch(complain).then(() => (document.body.ariaBusy = acting !== turn));
+  acting = turn;
 }
-
-// Shows an error, unless it only says that a request was abandoned for a newer one.
-const complain = (error) => error.name !== "AbortError" && say(error.message);
 
 // Undoes the last action, and waits until the page shows that.
 async function undo() {
-  const plays = flows();
+  if (!history.state?.depth) return;
   await new Promise((done) => {
     addEventListener("popstate", done, { once: true });
     history.back();
   });
   await opening;
-  if (plays) viewer?.play();
 }
 
 // Returns the parts of the page's address.
 const addressed = () => Object.fromEntries(new URLSearchParams(location.hash.slice(1)));
 
-// Opens the session, counterexample or run that the URL names.
+// Opens what the URL names. If that fails, the page stays as it is.
 async function open() {
   const parts = addressed();
   abandon();
-  const isHome = !["scenario", "counterexample", "run"].some((part) => parts[part]);
   say(null);
   viewer?.pause();
-  find("#home").hidden = !isHome;
-  find("#lab").hidden = isHome;
-  // After a step back in a session, or one more step, the old stage stays until the new one is ready.
-  if (parts.path ? !world : !run || !parts.scenario) {
-    clear(html("p", { class: "loading" }, "Loading …"));
-    head({ summary: [""] });
-  }
-  if (isHome) return;
+  if (!find("#events").open) openPanel(null);
   try {
     if (parts.path || parts.counterexample) await openSteps(parts);
     else if (parts.break) await openSearch(parts);
-    else if (parts.scenario) await openScenario(parts);
-    else await openRun(parts.run);
+    else if (parts.lesson || parts.scenario) await openSession(parts);
+    else if (parts.run) await openRun(parts.run);
+    else if (location.hash) throw new Error("It names no lesson and no session.");
+    else await openHome();
+    shownAddress = location.hash;
   } catch (error) {
     if (error.name === "AbortError") return;
-    if (!viewer) clear();
-    say(error.message);
+    history.replaceState(null, "", shownAddress || "#");
+    if (!viewer) await openHome();
+    say(`This link cannot be opened. ${error.message}`);
   }
 }
 
-// Removes the viewer and everything that belongs to it, and shows `content` instead.
-function clear(...content) {
+async function openHome() {
+  const [runs, { stream }] = [hasServer ? await request("runs") : [], await simulated(DEMO)];
+  clear(true);
+  openPanel(null);
+  document.title = "raftlab";
+  drawHome(catalogue, runs);
+  const again = () => {
+    viewer.seek(viewer.opening);
+    viewer.play();
+  };
+  const onServerClick = () => (location.hash = address({ scenario: DEMO, at: now() }));
+  viewer = mount(find("#demo"), stream, { isEmbedded: true, hasNoKeys: true, onServerClick, onMore: () => viewer.moment === viewer.length && setTimeout(again) });
+  again();
+}
+
+// Removes the viewer and everything that belongs to it.
+function clear(isHome = false) {
   closeViewer();
-  run = world = null;
-  find("#tools").hidden = true;
+  run = world = lesson = null;
+  [find("#home").hidden, find("#lab").hidden] = [!isHome, isHome];
+  find("#lesson").replaceChildren();
   strip(null);
-  find("#viewer").replaceChildren(...content);
 }
 
-async function openScenario({ scenario, at }) {
-  const next = await patiently(scenario);
-  say(null);
+// Returns a lesson at the slide with this number.
+async function lessonAt(source, number) {
+  if (source.includes("\n") && !number) throw new Error("Its end is cut off: ask for the whole link.");
+  const parsed = source === lesson?.source ? lesson : await call("lesson", { lesson: source });
+  const slide = parsed.slides[(number ?? 1) - 1];
+  if (!slide) throw new Error(`This lesson has the slides 1 to ${parsed.slides.length}.`);
+  return { ...parsed, source, slide, number: Number(number ?? 1) };
+}
+
+async function openSession({ lesson: source, slide, scenario, at }) {
+  const opened = source ? await lessonAt(source, slide) : null;
+  const next = await patiently(scenario || opened.slide.scenario, opened, !scenario && source === lesson?.source && preparedFor(opened.slide.scenario));
+  clear();
+  lesson = opened;
+  const place = catalogue.course.findIndex(([name]) => name === source) + 1;
+  if (lesson) drawSlide(lesson, place && catalogue.course[place]?.[0], () => inTurn(check));
   show(next);
-  head(next.stream, "Click a server, a link or a message, and see what Raft does about it.");
-  stopsAt = lastAction() + IDLE;
+  head(lesson ? { summary: [`${place ? `${place}. ` : ""}${lesson.title}`] } : next.stream);
+  if (lesson?.slides[lesson.number]) prepareText(lesson.slides[lesson.number].scenario);
   if (at !== undefined) return;
-  viewer.seek(viewer.opening);
-  viewer.play();
+  const first = lesson && !scenario && run.lines[lesson.slide.earlier];
+  viewer.seek(first ? viewer.momentAt(first.from_us - 1) : lesson ? viewer.length : viewer.opening);
+  if (first || !lesson) viewer.play();
+  if (!lesson && run.lines.length === 2) say("Click a server, a link or a message, and see what Raft does about it.");
 }
 
-// Runs a scenario.
-const simulated = async (text) => ({ ...(await call("play", { scenario: text })), text });
+// Shows the end of the session, and says whether it solves the task.
+function check() {
+  viewer.seek(viewer.length);
+  judge(lesson, run);
+}
 
-// Runs a scenario, and says so if that takes long.
-function patiently(text) {
-  const patience = setTimeout(() => viewer && say("Running the scenario …"), 400);
-  return simulated(text).finally(() => clearTimeout(patience));
+// Runs a scenario. If it is an attempt at a lesson's task, the result has the goals that it reaches.
+const simulated = async (text, attempted) => ({ ...(await call("play", { scenario: text, lesson: attempted?.source })), text });
+
+// Runs a scenario, and says so if that takes long. `early` may be a promise of its result.
+async function patiently(text, attempted, early = null) {
+  const patience = setTimeout(() => say("Running the scenario …"), 400);
+  const result = await Promise.resolve(early).then((known) => known || simulated(text, attempted)).finally(() => clearTimeout(patience));
+  say(null);
+  stopsAt = attempted ? 0 : lastAction(result) + IDLE;
+  return result;
 }
 
 // Shows a scenario. If it continues the one on the page, `known` is the number of events that both have in common, and
@@ -120,23 +154,24 @@ function patiently(text) {
 function show(next, known = null) {
   const isSame = known !== null && ["servers", "notes"].every((part) => String(next.stream[part]) === String(run.stream[part]));
   const isKept = isSame && next.all_events_from === run.all_events_from;
-  const isEdited = run && editor.value !== run.text;
   run = next;
   if (isSame) viewer.update(next.stream, isKept ? known : 0);
-  else view(next.stream, { live: true, onMore: more, footer, onServerClick, onLinkClick, onMessageClick });
-  find("#tools").hidden = false;
+  else view(next.stream, { live: true, onMore: more, onResume, tools, onServerClick, onLinkClick, onMessageClick });
   find("[data-do=undo]").disabled = !history.state?.depth;
-  if (script.open && !isEdited) editor.value = run.text;
-  const rule = disabledRule(next.text);
+  // A draft in the text box stays until it is run.
+  if (editor.value === editor.defaultValue) editor.value = editor.defaultValue = isScripted() ? lesson.text : run.text;
+  const rule = !isScripted() && disabledRule(next.text);
   strip(rule && [
-    html("p", {}, html("b", {}, "Disabled: "), ruleNamed(rule)?.statement || rule), goal(rule),
+    html("p", {}, html("b", {}, "Disabled: "), ruleNamed(rule)?.statement || rule, html("b", {}, " Your goal: "), ruleNamed(rule)?.consequence),
     tool("Break it", () => inTurn(() => search(rule))), tool("Enable again", () => inTurn(() => change(withoutRule(run.text, null), now())))]);
-  drawMoment(viewer.moment);
   return isKept;
 }
 
+// Returns whether the stage shows a slide as the lesson has it.
+const isScripted = () => run.text === lesson?.slide.scenario;
+
 // Shows elements above the stage for as long as it shows the same thing, or removes them.
-const strip = (elements) => find("#disabled").replaceChildren(...(elements || []));
+const strip = (elements) => find("#disabled").replaceChildren(...(elements || []).filter(Boolean));
 
 // Removes the viewer. The next one keeps its speed.
 function closeViewer() {
@@ -146,32 +181,22 @@ function closeViewer() {
 }
 
 function view(stream, options) {
+  const focused = document.activeElement;
   closeViewer();
   viewer = mount(find("#viewer"), stream, { isEmbedded: true, onSeek: drawMoment, explain, ...options });
   viewer.speed = speed;
+  find("#events .rv").append(viewer.lists);
+  find("[data-do=text]").disabled = !run;
+  focused.focus({ preventScroll: true });
   drawMoment(viewer.moment);
 }
 
-// Shows the title of a stream, a sentence, its results, and the command that repeats it if it is a story. The rest of
-// the text is folded.
-function head({ summary: [title, ...results], about = "" }, sentence = "") {
-  const story = catalogue.stories.find((known) => known.title === title);
-  const short = story && shortTitle(story.name);
-  const linked = (part) => marked(plainText(part), (name) => storyLink(catalogue.stories, name));
-  document.title = title ? `${(short || title).replaceAll("`", "")} · raftlab` : "raftlab";
-  find("#title").replaceChildren(...marked(short || title));
-  find("#about").replaceChildren(
-    html("p", {}, linked([short ? title : "", sentence, ...results].join(" ")), " ", story && html("code", {}, `raftlab run ${story.name}`)),
-    about && html("details", {}, html("summary", {}, "Background"), html("p", {}, linked(about))));
+// Shows the title of a stream. The rest of its text is in the panel with the timeline.
+function head({ summary: [title, ...results], about = "", notes = [] }) {
+  document.title = `${title.replaceAll("`", "")} · raftlab`;
+  find("#title").replaceChildren(...marked(title));
+  find("#about").replaceChildren(html("b", {}, marked(title)), html("p", {}, marked(plainText([...results, about, ...notes].join(" ")))));
 }
-
-// Returns an invitation to do by hand what a counterexample shows.
-const challenge = (rule) => (ruleNamed(rule)?.is_simulated
-  ? [goal(rule, "Can you do it yourself? "), html("a", { href: address({ scenario: `up 3 --without ${rule}\nwait 3s\n` }) }, "Start a cluster without this rule")]
-  : [html("p", {}, "Can it end differently? Stop at any step, click a server, and choose what happens next.")]);
-
-// Returns what a person can try without a rule.
-const goal = (rule, before = "") => html("p", {}, before, html("b", {}, "Your goal: "), ruleNamed(rule)?.consequence);
 
 // Returns the time that the stage shows, in microseconds.
 const now = () => viewer.time;
@@ -181,26 +206,24 @@ const nextTime = () => now() + 1;
 const flows = () => viewer.isPlaying || viewer.moment === viewer.length;
 // Returns the lines that end all faults at the time shown.
 const repairs = () => [...new Set(viewer.faults.flatMap(({ repair }) => repair || []))];
-const lastAction = () => run.lines.findLast((line) => !isKind(line, "wait"))?.until_us || 0;
+const lastAction = ({ lines }) => lines.findLast((line) => !isKind(line, "wait"))?.until_us || 0;
 
 // Extends the scenario with more simulated time during playback.
 async function more() {
-  // Extend only when playback is near the end: the server omits heartbeats that are long before the end.
-  if (run.isExtending || (run.end - now() > AHEAD / 2 && viewer.moment < viewer.length)) return;
-  const text = extended(run, AHEAD);
-  const isIdle = run.end >= stopsAt;
-  if (!text || isIdle) {
+  // Extend only when playback is near the end: heartbeats that are long before the end are left out.
+  if (run.isExtending || (run.end - now() > STRETCH / 2 && viewer.moment < viewer.length)) return;
+  const text = extended(run, STRETCH);
+  if (!text || run.end >= stopsAt) {
     if (viewer.moment < viewer.length) return;
     viewer.pause();
-    say(text ? "The clock stops after a while without an action. Click a server, a link or a message, or press play." : "The story ends here. Click a server or a link to go on.");
-    stopsAt = run.end + IDLE;
+    if (!lesson) say(text ? "The clock stops after a while without an action. Click a server, a link or a message, or press play." : "The story ends here. Click a server or a link to go on.");
     return;
   }
   const extending = run;
   extending.isExtending = true;
-  const next = await simulated(text).catch((error) => error);
+  const next = await simulated(text, lesson).catch((error) => error);
   extending.isExtending = false;
-  if (next.name === "AbortError") return;
+  if (next.name === "AbortError" || run !== extending) return;
   if (next instanceof Error) return void (viewer.pause(), say(next.message));
   const [time, plays] = [now(), viewer.isPlaying];
   if (!show(next, viewer.length)) {
@@ -210,56 +233,91 @@ async function more() {
   remember();
 }
 
-// Adds a line to the scenario at the time that the stage shows. Everything after that time is replaced.
+// Handles the start of playback at the last event: a slide plays again, and any other session goes on.
+function onResume() {
+  const first = isScripted() && lesson.slide.kind !== "task" && run.lines[lesson.slide.earlier];
+  stopsAt = first ? 0 : run.end + (lesson ? STRETCH : IDLE);
+  return first ? viewer.momentAt(first.from_us - 1) : viewer.moment;
+}
+
+// Returns the scenario with a line at the time that the stage shows. Everything after that time is replaced. A wrong clock
+// matters only together with a second fault, so a lesson waits for that.
+const withLine = (line) => `${upTo(run, nextTime()).text}\n${line}\nwait ${lesson && line.startsWith("skew") ? "1us" : "4s"}\n`;
+
+// Starts to simulate a line whose button is about to be clicked. Each click plays the whole session again, which takes
+// about as long as a button is down.
+const prepare = (line) => prepareText(withLine(line));
+
+function prepareText(text) {
+  prepared = { text, after: run, result: simulated(text, lesson).catch(() => null) };
+}
+
+// Returns the promise of a scenario's result, if that is prepared.
+const preparedFor = (text) => prepared?.text === text && prepared.after === run && prepared.result;
+
+// Adds a line to the scenario.
 async function act(line, plays = flows()) {
-  const time = nextTime();
-  const { text, isPast } = upTo(run, time);
-  await change(`${text}\n${line}\nwait 3s\n`, time, { isAdded: true, plays });
+  const [time, before] = [nextTime(), run];
+  const { isPast } = upTo(run, time);
+  await change(withLine(line), time, { isAdded: true, plays });
+  if (run === before) return;
   if (isPast) say(`What came after ${secondsText(time)} is replaced.`, tool("Undo", () => history.back()));
+  find("#response")?.replaceChildren(lesson.slide.kind === "task" ? "" : "You have changed the story. “Next” returns to the lesson.");
 }
 
 // Replaces the scenario. The browser's back button undoes that. `isAdded` is true if only a line was added.
 async function change(text, time, { isAdded = false, plays = false } = {}) {
-  abandon();
+  const early = preparedFor(text);
+  if (!early || addressed().break) abandon();
   viewer.pause();
   try {
-    const next = await patiently(text);
-    push({ scenario: text, at: time });
-    say(null);
+    const next = await patiently(text, lesson, early);
+    push(sessionParts(text, time));
     show(next, isAdded ? viewer.momentAt(time - 1) : null);
-    stopsAt = Math.max(lastAction(), time) + IDLE;
     // An action made while the cluster starts is delayed until it has started, so seek to the action.
-    viewer.seek(viewer.eventAt(Math.max(time, isAdded ? lastAction() : 0)));
-    if (plays) viewer.play();
+    viewer.seek(viewer.eventAt(Math.max(time, isAdded ? lastAction(run) : 0)));
   } catch (error) {
-    if (error.name === "AbortError") return;
-    say(error.message);
-    if (error.line && script.open) selectLine(error.line);
-    else if (plays) viewer.play();
+    return complain(error);
   }
+  if (plays && viewer.moment < viewer.length) viewer.play();
 }
 
-function selectLine(line) {
-  const rows = editor.value.split("\n");
-  const from = rows.slice(0, line - 1).join("\n").length + (line > 1 ? 1 : 0);
-  editor.focus();
-  editor.setSelectionRange(from, from + (rows[line - 1] || "").length);
+// Opens the text in the box, as a lesson if it has captions. If it has a mistake, the session stays.
+async function edit() {
+  const text = editor.value;
+  const isLesson = /^\s*(say|ask|conclude|task)\b/m.test(text);
+  try {
+    if (isLesson) await call("lesson", { lesson: text });
+    await patiently(text);
+  } catch (error) {
+    if (error.line) selectLine(error.line);
+    throw error;
+  }
+  editor.defaultValue = text;
+  push(isLesson ? { lesson: text, slide: 1 } : sessionParts(text));
+  await open();
 }
+
+// Returns the address of a session. The slide follows the lesson's text, and so shows that a link is complete.
+const sessionParts = (scenario, at) => ({ lesson: lesson?.source, scenario: scenario === lesson?.slide.scenario ? undefined : scenario, slide: lesson?.number, at });
 
 // Writes the scenario and the time that the stage shows to the address.
 function remember() {
   clearTimeout(remembering);
-  if (run && !location.hash.includes("break=")) history.replaceState(history.state, "", address({ scenario: run.text, at: now() }));
+  if (!run || isScripted() || location.hash !== shownAddress || addressed().break) return;
+  history.replaceState(history.state, "", address(sessionParts(run.text, now())));
+  shownAddress = location.hash;
 }
 
 // Goes to a new address. The browser's back button returns to the present moment.
 function push(parts) {
   remember();
   history.pushState({ depth: (history.state?.depth || 0) + 1 }, "", address(parts));
+  shownAddress = location.hash;
 }
 
-// Opens a menu. The clock stands still meanwhile. `choices` returns what is possible once earlier actions are done.
-function menu(event, title, choices, extra) {
+// Opens a menu. The clock stands still meanwhile. `content` returns what is possible once earlier actions are done.
+function menu(event, title, content) {
   const box = boxOf(event);
   // Remove the focus after a mouse click, so that the space key controls playback again.
   if (event.detail) event.currentTarget.blur();
@@ -272,84 +330,53 @@ function menu(event, title, choices, extra) {
       isDone = true;
       inTurn(() => act(line, plays));
     };
-    openMenu(box, { title, note, choices: choices(), more: extra }, choose, () => isDone || !wasPlaying || viewer?.play());
+    openMenu(box, { title, note, prepare, ...content() }, choose, () => isDone || !wasPlaying || viewer?.play());
   });
 }
 
 function onServerClick(name, event) {
-  menu(event, name, () => serverChoices(name, viewer.state[name], run), [["Show its state", () => viewer.inspect(name)]]);
+  menu(event, name, () => ({ choices: serverChoices(name, viewer.state[name], run, viewer.faults), more: [["Show its state", () => viewer.inspect(name)]] }));
 }
 
 function onLinkClick(from, to, event) {
-  menu(event, `Link ${from} – ${to}`, () => linkChoices(from, to, run.stream.servers, repairs().includes("heal")));
+  menu(event, `Link ${from} – ${to}`, () => ({ choices: linkChoices(from, to, repairs().includes("heal")) }));
 }
 
 function onMessageClick(message, event) {
   const place = () => viewer.messages.filter((other) => other.from === message.from && other.to === message.to).findIndex((other) => other.id === message.id) + 1;
-  menu(event, `${message.kind} from ${message.from} to ${message.to}`, () => messageChoices(message, place()));
+  menu(event, `${message.kind} from ${message.from} to ${message.to}`, () => ({ choices: messageChoices(message, place()) }));
 }
 
 // Updates everything around the viewer for the moment that it shows.
 function drawMoment(moment, event) {
   if (!viewer) return;
-  const violated = viewer.violation;
-  const leaders = Object.values(viewer.state).filter(({ role, status }) => role === "leader" && status !== "down").length;
-  const line = find("#guarantees");
+  const [violated, line] = [viewer.violation, find("#guarantees")];
   // Some violations belong to no single event, such as those in the history of a load.
   const broken = violated ? `“${violated.violation.property}” is violated.` : moment === viewer.length && run?.stream.verdict?.text;
   line.className = broken ? "broken" : "";
-  line.replaceChildren(broken || (leaders > 1 ? "All guarantees hold: each term has only one leader." : "All guarantees hold."));
+  line.replaceChildren(broken || (!run ? "" : viewer.leaders.length > 1 ? "All guarantees hold: each term has only one leader." : "All guarantees hold."));
   if (violated && event !== violated) line.append(" ", tool("Show", () => viewer.seek(viewer.momentAt(violated.at))));
-  operations.replaceChildren(...viewer.requests.slice(-6).map(requestItem));
-  find("[data-do=heal]").disabled = !run || !repairs().length;
   clearTimeout(remembering);
-  if (run && !viewer.isPlaying) remembering = setTimeout(remember, 300);
+  if (!run) return;
+  if (lesson) drawGoals(lesson, run.reached, now());
+  find("[data-do=heal]").disabled = !repairs().length;
+  if (!viewer.isPlaying) remembering = setTimeout(remember, 300);
 }
 
-// Returns links from the sections of the paper that the reasons of an event cite to the rules in them.
+// Returns buttons for an event: other steps, and the rules in the section of the paper that its reasons cite.
 function explain(event) {
-  const known = (event?.sections || []).filter((section) => catalogue.rules.some((rule) => rule.section.includes(section)));
-  // The Explorer listens on the server's own machine only.
-  const isNear = ["localhost", "127.0.0.1", "[::1]"].includes(location.hostname);
-  const others = (run || world?.path) && isNear && tool("What else can happen next?", openExplorer);
-  return [html("div", { class: "reasons" }, others, known.map((section) => tool(`Rules: ${TOPICS[section] || plainText(section)}`, () => openRules(section))))];
-}
-
-// Sections of the paper and the dissertation that reasons name.
-const TOPICS = {
-  "§5.1": "terms", "§5.2": "elections", "§5.3": "replication", "§5.4.1": "up-to-date logs", "§5.4.2": "commits", "§7": "snapshots", "§8": "clients",
-  "D 4.1": "membership", "D 4.2.3": "disruption", "D 6.2": "lost majority", "D 9.6": "pre-vote",
-};
-
-// Returns a client's request, with its answer if it has one at the moment shown.
-function requestItem({ text, to, answer, isDone, violation, label }) {
-  if (!(to <= viewer.moment)) return html("li", {}, text, " ", html("b", {}, "waiting"));
-  const kind = violation ? "stale" : isDone ? "done" : "doubtful";
-  return html("li", { class: kind, title: violation?.text || label }, text, " ", html("b", {}, violation ? "stale" : answer));
+  const section = event?.sections?.findLast((section) => catalogue.rules.some((rule) => rule.section.includes(section)));
+  return [html("div", { class: "reasons" }, section && tool(`Rules of ${plainText(section)}`, () => listRules(section)),
+    (run || world?.path) && tool("What else can happen next?", (event) => branch(null, event)))];
 }
 
 const ruleNamed = (name) => catalogue.rules.find((rule) => rule.name === name);
 
-// Lists the rules that have all words of `query`.
-function openRules(query = "") {
-  const [dialog, input, list] = [find("#rules"), find("#rules input"), find("#rules ul")];
-  const item = ({ name, section, statement, consequence, code, is_simulated: isSimulated }) => html("li", {},
-    html("p", {}, html("b", {}, statement), ` ${plainText(section)}`), html("p", {}, `Without it: ${consequence}`),
-    code && html("p", { class: "code" }, html("span", {}, `${code.file}:${code.line}`), html("code", {}, code.text)),
-    run && tool(isSimulated ? "Disable" : "Break it in the checker", () => {
-      dialog.close();
-      inTurn(() => (isSimulated ? change(withoutRule(run.text, name), now()) : search(name)));
-    }),
-    html("a", { href: address({ counterexample: name }), onclick: () => dialog.close() }, "Watch what goes wrong"));
-  const draw = () => {
-    const words = input.value.toLowerCase().split(/\s+/);
-    const found = catalogue.rules.filter(({ code, ...rule }) => !rule.is_variant && words.every((word) => Object.values(rule).join(" ").toLowerCase().includes(word)));
-    list.replaceChildren(...(found.length ? found.map(item) : [html("li", {}, "No rule has these words.")]));
-  };
-  input.oninput = draw;
-  input.value = query;
-  draw();
-  dialog.showModal();
+function listRules(query) {
+  openRules(catalogue.rules, query, run && (({ name, is_simulated: isSimulated }) => {
+    openPanel(null);
+    inTurn(() => (isSimulated ? change(withoutRule(run.text, name), now()) : search(name)));
+  }));
 }
 
 // Searches for a violation, from the cluster on the stage.
@@ -358,40 +385,62 @@ function search(rule) {
   return open();
 }
 
-async function openSearch({ scenario, break: rule }) {
-  if (!run) {
-    await openScenario({ scenario, at: 0 });
-    viewer.seek(viewer.length);
-  }
-  say("Searching for the shortest way to break it, for up to 30 s …", tool("Stop", () => history.back()));
-  const tell = ({ execution, holds, states, seconds }) => {
-    const failure = holds ? `“${ruleNamed(rule).property}” holds in every state within the bounds` : "The search reached its limit of time or memory";
-    const result = execution.path ? "This is the shortest way from your cluster." : `${failure}, so this execution starts with a new cluster.`;
-    const effort = ` The checker explored ${states.toLocaleString("en")} states in ${seconds.toFixed(1)} s.`;
-    openRecording(execution.stream, [result + effort, tool("Back to the cluster", () => history.back())], { scenario, rule, path: execution.path });
-  };
-  // Actions need not wait for the search.
-  call("break", { scenario, rule }).then(tell, complain);
+// Returns sentences about how the model checker's first state differs from the stage.
+function differences() {
+  const down = Object.keys(viewer.state).filter((name) => viewer.state[name].status === "down");
+  return (down.length ? `The checker first restarts ${down.join(" and ")}, which had crashed. ` : "") + (repairs().includes("heal") ? "Links, disks and clocks work again. " : "");
 }
 
-// Returns the path of the state on the stage in stateright's Explorer.
-const pathHere = () => world.path.split("/").slice(0, viewer.moment + 2).join("/");
+async function openSearch({ scenario = "", break: rule }) {
+  if (!scenario || !ruleNamed(rule)) throw new Error("A search needs a session and the name of a rule.");
+  if (!run || upTo(run, nextTime()).text !== scenario) {
+    await openSession({ scenario, at: 0 });
+    viewer.seek(viewer.length);
+  }
+  const [changes, began, count] = [differences(), performance.now(), html("output")];
+  const effort = (states) => `${states.toLocaleString("en")} states in ${((performance.now() - began) / 1000).toFixed(1)} s`;
+  const back = () => (history.state?.depth ? history.back() : (location.hash = address({ scenario })));
+  strip([html("p", {}, `${changes}Searching for the shortest way to break it: `, count), tool("Stop", back)]);
+  const tell = ({ execution, holds, states, is_out_of_memory: isOutOfMemory }) => {
+    const failure = holds ? `“${ruleNamed(rule).property}” holds in every state within the bounds` : `The search reached its limit of ${isOutOfMemory ? "memory" : "time"}`;
+    const result = execution.path ? `This is the shortest way from your cluster. ${changes}` : `${changes}${failure}, so this execution starts with a new cluster. `;
+    const text = `${execution.stream.summary.slice(1).join(" ")} ${result}It explored ${effort(states)}.`;
+    openRecording(execution.stream, [html("p", {}, plainText(text)), tool("Back to the cluster", back)], { scenario, rule, path: execution.path });
+  };
+  const fail = (error) => error.name !== "AbortError" && strip([html("p", {}, marked(error.message)), tool("Back to the cluster", back)]);
+  // Actions need not wait for the search.
+  call("break", { scenario, rule }, (states) => (count.value = effort(states))).then(tell, fail);
+}
 
-// Opens a menu with the steps that a server of a counterexample can take next. Each one starts another execution.
+// Returns the model's state on the stage: its world, and its path in stateright's Explorer.
+function here() {
+  if (run) return { scenario: upTo(run, nextTime()).text, rule: disabledRule(run.text) || "", path: "/0" };
+  return { ...world, path: world.path.split("/").slice(0, viewer.moment + 2).join("/") };
+}
+
+// Opens a menu with the steps that a server, or any server, can take next in the model. Each starts another execution.
 async function branch(name, event) {
-  const [box, here] = [boxOf(event), pathHere()];
+  const box = boxOf(event);
   viewer.pause();
-  const next = (await call("follow", { ...world, path: here }).catch(complain))?.next;
+  const { scenario, rule, path } = here();
+  const next = (await call("follow", here()).catch(complain))?.next;
   if (!next) return;
-  const steps = next.map(([server, text], place) => server === name && [text, () => (location.hash = address({ ...addressed(), path: `${here}/${place}` }))]);
-  openMenu(box, { title: `Continue from here: ${name}`, more: [...steps.filter(Boolean), ["Show its state", () => viewer.inspect(name)]] });
+  const steps = next.map(([server, text], place) => (!name || server === name) && [text, () => (location.hash = address({ scenario, break: rule, path: `${path}/${place}` }))]);
+  // The Explorer listens on the server's own machine only.
+  const isNear = hasServer && ["localhost", "127.0.0.1", "[::1]"].includes(location.hostname);
+  const last = name ? ["Show its state", () => viewer.inspect(name)] : isNear && ["Open this state in stateright’s Explorer (new tab)", openExplorer];
+  const note = run ? `The model checker goes on from here, without the messages on their way. ${differences()}` : !next.length && "Nothing, within the bounds of this model.";
+  openMenu(box, { title: `What can happen next${name ? ` at ${name}` : ""}`, note, more: [...steps, last].filter(Boolean) });
 }
 
 // Opens a counterexample. With `path`, opens an execution that was continued with `branch`, at its last step.
 async function openSteps({ scenario = "", counterexample, break: rule = counterexample, path }) {
-  const execution = await call(path ? "follow" : "counterexample", { scenario, rule, path });
-  const back = path ? [tool("Undo the last step", () => history.back())] : [];
-  openRecording(execution.stream, [...challenge(rule), ...back], { scenario, rule, path: execution.path });
+  const { stream, path: end } = await call(path ? "follow" : "counterexample", { scenario, rule, path });
+  openRecording(stream, [
+    html("p", {}, plainText(stream.summary.slice(1).join(" ")), " ", stream.events.length ? "Stop at any step, click a server, and choose what happens next." : plainText(stream.verdict?.text || "")),
+    ruleNamed(rule)?.is_simulated && html("a", { href: address({ scenario: withoutRule(newCluster(3), rule) }) }, "Can you do it yourself?"),
+    path && tool("Undo the last step", () => history.back()),
+  ], { scenario, rule, path: end });
   if (path) viewer.seek(viewer.length);
 }
 
@@ -400,7 +449,7 @@ async function openExplorer() {
   // Browsers open new windows only during a click.
   const page = window.open("about:blank");
   try {
-    const { scenario, rule, path } = run ? { scenario: upTo(run, nextTime()).text, rule: disabledRule(run.text) || "", path: "/0" } : { ...world, path: pathHere() };
+    const { scenario, rule, path } = here();
     page.location = `http://127.0.0.1:${await call("explorer", { scenario, rule })}/#/steps${path}`;
   } catch (error) {
     page.close();
@@ -414,9 +463,9 @@ function openRecording(stream, elements, from, live = false) {
   say(null);
   world = from;
   strip(elements);
-  head(stream, live || from ? "" : `${stream.verdict.name}${stream.verdict.text && `: ${stream.verdict.text}`}.`);
+  head(stream);
   view(stream, { live, ...(from?.path && { onServerClick: branch }) });
-  if (!live && !location.hash.includes("at=")) {
+  if (!live && !addressed().at) {
     viewer.seek(viewer.opening);
     viewer.play();
   }
@@ -424,62 +473,74 @@ function openRecording(stream, elements, from, live = false) {
 
 // Opens a recorded run. If it has not ended, the page follows it.
 async function openRun(name) {
+  if (!hasServer) throw new Error("Recorded runs need `raftlab serve`.");
   const path = `runs/${encodeURIComponent(name)}`;
   const live = (await request("runs")).some(([known, summary]) => known === name && !summary);
   let stream = await request(path);
   // The journals of a long run were deleted, and only its own page has the events.
   if (!stream) return location.replace(`api/${path}`);
-  openRecording(stream, null, null, live);
-  const shown = viewer;
-  while (live) {
+  openRecording(stream, !live && [html("p", {}, html("b", {}, stream.verdict.name), " ", stream.verdict.text)], null, live);
+  const follow = async (shown) => {
     await new Promise((done) => setTimeout(done, 1000));
     if (viewer !== shown) return;
     const next = await request(path);
-    viewer.update(next, viewer.length);
-    // The folded text stays open until the results change.
-    if (String(next.summary) !== String(stream.summary)) head(next);
-    stream = next;
-  }
+    if (["servers", "notes"].every((part) => String(next[part]) === String(stream[part]))) viewer.update(next, viewer.length);
+    else view(next, { live });
+    head((stream = next));
+    return follow(viewer);
+  };
+  if (live) follow(viewer).catch(complain);
 }
 
-// Shows a sentence above the stage, or removes it. Its place stays free, so that the stage does not move.
-function say(text, ...tools) {
-  find("#notice").replaceChildren(...(text ? [html("span", {}, marked(text)), ...tools, html("button", { type: "button", "aria-label": "Close", onclick: () => say(null) }, "×")] : []));
+async function copyLink() {
+  if (editor.value !== editor.defaultValue) await edit();
+  remember();
+  const where = hasServer || location.protocol === "file:" ? " It names this copy of the lab; the part from `#` on works with any other." : "";
+  const isCopied = await navigator.clipboard?.writeText(location.href).then(() => true, () => false);
+  say(`The link is ${isCopied ? "copied" : "in the address bar"}.${where}`);
 }
 
-function download(text, name) {
-  const link = html("a", { href: URL.createObjectURL(new Blob([text])), download: name });
-  link.click();
-  setTimeout(() => URL.revokeObjectURL(link.href), 1000);
-}
-
-function save() {
-  download(run.text, "session.scenario");
-  say("Saved. `raftlab run session.scenario` repeats it exactly.");
-}
-
-function share() {
-  call("page", { scenario: run.text }).then((page) => download(page, "session.html"), complain);
-}
-
-const TOOLS = {
-  put: () => inTurn(() => act(clientLine(run, "put"))),
-  get: () => inTurn(() => act(clientLine(run, "get"))),
-  heal: () => inTurn(() => act(repairs().join("\n"))),
-  rules: () => openRules(),
-  undo: () => inTurn(undo),
+// Buttons that add a line to the session, and all others.
+const LINES = {
+  put: () => clientLine(run, "put", viewer.leaders[0]),
+  get: () => clientLine(run, "get", viewer.leaders[0]),
+  heal: () => repairs().join("\n"),
+  add: () => `propose add n${Math.max(...Object.keys(viewer.state).map((name) => name.slice(1))) + 1}`,
 };
-find("#tools").addEventListener("click", (event) => {
-  // Remove the focus after a mouse click, so that the space key controls playback again.
-  if (event.detail) event.target.blur();
-  TOOLS[event.target.dataset.do]?.();
-});
-addEventListener("popstate", () => (opening = open()));
+const TOOLS = {
+  partition: (event) => menu(event, "Partition into groups", () => partitionForm(Object.keys(viewer.state), viewer.leaders[0])),
+  settings: (event) => menu(event, "Settings of all servers", () => settingsForm(run, now())),
+  undo: () => inTurn(undo),
+  rules: () => listRules(""),
+  events: () => openPanel("#events"),
+  text: () => openPanel("#text"),
+  edit: () => inTurn(edit),
+  link: () => inTurn(copyLink),
+  save() {
+    download(editor.value, "session.scenario");
+    say("Saved. `raftlab run session.scenario` repeats it exactly.");
+  },
+  share: () => inTurn(async () => download(await call("page", { scenario: editor.value }), "session.html")),
+  handIn: () => openHandIn(catalogue.course),
+  saveHandIn: () => saveHandIn(catalogue.course).catch(complain),
+};
+for (const element of document.querySelectorAll("[data-do]")) {
+  const line = LINES[element.dataset.do];
+  if (line) element.addEventListener("pointerdown", () => prepare(line()));
+  element.addEventListener("click", (event) => {
+    // Remove the focus after a mouse click, so that the space key controls playback again.
+    if (event.detail) element.blur();
+    if (line) inTurn(() => act(line()));
+    else TOOLS[element.dataset.do](event);
+  });
+}
+addEventListener("keydown", ({ key }) => key === "Escape" && openPanel(null));
 
 try {
   catalogue = await call("catalogue");
-  drawHome(catalogue, await request("runs"));
+  drawSyntax(catalogue.syntax);
+  addEventListener("popstate", () => (opening = open()));
   await (opening = open());
 } catch (error) {
-  document.body.prepend(html("p", { class: "strip" }, marked(error.message)));
+  complain(error);
 }

@@ -1,5 +1,16 @@
 // The text of a session. Every click becomes a line of it.
 
+// Returns the session of a new cluster. It has the paper's plain election, and messages that are slow enough to follow.
+export function newCluster(size, rest = "wait 3s") {
+  return `up ${size} --pre-vote false --check-quorum false --heartbeat-interval 400ms --link-latency 10ms --sync-latency 5ms\n${rest}\n`;
+}
+
+// Returns the value that the session has given to a flag of the servers up to a time, if any.
+export function flagAt({ lines }, time, name) {
+  const words = lines.filter((line) => line.from_us <= time).flatMap(({ command }) => (command.up || command.restart)?.flags || []).flatMap((word) => word.split("="));
+  return words.findLast((_, at) => words[at - 1] === `--${name}`);
+}
+
 // Returns a duration in the notation of scenarios.
 function duration(us) {
   if (us % 1e6 === 0) return `${us / 1e6}s`;

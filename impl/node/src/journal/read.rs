@@ -3,7 +3,7 @@
 use std::fmt::Debug;
 use std::fs::File;
 use std::io::{self, BufReader, Read};
-use std::os::unix::fs::FileExt;
+use std::io::{Seek, SeekFrom};
 use std::path::Path;
 
 use flate2::read::GzDecoder;
@@ -90,16 +90,18 @@ impl<T: Read + Debug + Send> Contents for T {}
 
 /// Opens a file. Returns its contents, and their length.
 fn open_contents(path: &Path) -> io::Result<(Box<dyn Contents>, u64)> {
-    let file = File::open(path)?;
+    let mut file = File::open(path)?;
     let (len, mut first, mut original_len) = (file.metadata()?.len(), [0; 2], [0; 4]);
     if len >= GZIP_BYTES_MIN {
-        file.read_exact_at(&mut first, 0)?;
+        file.read_exact(&mut first)?;
+        // The last four bytes of a compressed file are the original length.
+        file.seek(SeekFrom::Start(len - 4))?;
+        file.read_exact(&mut original_len)?;
+        file.rewind()?;
     }
     if first != GZIP {
         return Ok((Box::new(file), len));
     }
-    // The last four bytes are the original length.
-    file.read_exact_at(&mut original_len, len - 4)?;
     Ok((Box::new(GzDecoder::new(file)), u32::from_le_bytes(original_len).into()))
 }
 

@@ -2,11 +2,14 @@
 //!
 //! It authenticates the datagrams between servers. The token for fault injection is derived from it.
 
-use std::fmt;
-use std::fs::{DirBuilder, File};
-use std::io::{self, ErrorKind, Read, Write};
-use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
+use std::{fmt, io};
+#[cfg(unix)]
+use std::{
+    fs::{DirBuilder, File},
+    io::{ErrorKind, Read, Write},
+    os::unix::fs::{DirBuilderExt, PermissionsExt},
+};
 
 use super::TAG_BYTES;
 
@@ -66,6 +69,7 @@ impl Key {
     /// # Errors
     ///
     /// Returns an error if the file does not exist, is accessible to other users, or does not contain a key.
+    #[cfg(unix)]
     pub fn read(path: &Path) -> Result<Key, KeyError> {
         let io = |error: io::Error| match error.kind() {
             ErrorKind::NotFound => KeyError::Missing(path.to_path_buf()),
@@ -90,6 +94,7 @@ impl Key {
     /// # Errors
     ///
     /// Returns the same errors as [`read`](Key::read), or an error if the file cannot be created.
+    #[cfg(unix)]
     pub fn read_or_create(path: &Path) -> Result<Key, KeyError> {
         match Key::read(path) {
             Err(KeyError::Missing(_)) => {
@@ -133,6 +138,7 @@ impl fmt::Debug for Key {
 }
 
 /// Creates a file with a new key. If another process is faster, its key stays.
+#[cfg(unix)]
 fn create(path: &Path) -> io::Result<()> {
     let mut key = [0; blake3::KEY_LEN];
     File::open("/dev/urandom")?.read_exact(&mut key)?;

@@ -168,7 +168,7 @@ fn a_page_of_thousands_of_steps_stays_small() {
 const PROBE: &str = r#"
 <script type="module">
 const root = document.documentElement;
-const stage = () => document.querySelector(".rv-stage").innerHTML;
+const stage = () => document.querySelector(".rv-scene").innerHTML;
 const press = (key) => document.dispatchEvent(new KeyboardEvent("keydown", { key, bubbles: true }));
 press("Home");
 let [steps, changes, before] = [0, 0, stage()];

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use crate::api::error::{ACTORS_MAX, Error};
 use crate::api::reductions::Reductions;
@@ -17,6 +17,7 @@ use crate::compile::machine::Machine;
 use crate::compile::property::Properties;
 use crate::compile::typed::TypedModel;
 use crate::panics::catch;
+use crate::platform::Instant;
 use crate::search::Search;
 use crate::search::result::Numbered;
 

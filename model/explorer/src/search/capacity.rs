@@ -98,14 +98,16 @@ impl<const W: usize> Search<'_, W> {
         let ranges: Vec<Range<u32>> = self.all.iter().cloned().chain(now).collect();
         let units = split(&ranges);
         let next = AtomicUsize::new(0);
-        std::thread::scope(|scope| {
-            for _ in 0..self.settings.threads {
-                scope.spawn(|| {
-                    while let Some(unit) = units.get(next.fetch_add(1, Ordering::Relaxed)) {
-                        self.known().refill(self.machine, unit.clone());
-                    }
-                });
+        let work = || {
+            while let Some(unit) = units.get(next.fetch_add(1, Ordering::Relaxed)) {
+                self.known().refill(self.machine, unit.clone());
             }
+        };
+        std::thread::scope(|scope| {
+            for _ in 1..self.settings.threads {
+                scope.spawn(work);
+            }
+            work();
         });
     }
 }

@@ -7,11 +7,11 @@ use std::fs;
 use std::io;
 use std::ops::Range;
 use std::path::Path;
-use std::time::Instant;
 
 use self::binary::{Reader, Writer};
 use super::Search;
 use crate::api::error::Error;
+use crate::platform::Instant;
 use crate::search::fingerprint::table_key;
 use crate::store::visited::Visited;
 

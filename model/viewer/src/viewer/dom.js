@@ -63,6 +63,7 @@ const ICONS = {
   pause: "M3 2h4v12H3zM9 2h4v12H9z",
   next: "M3 2l7 6-7 6zM11 2h2v12h-2z",
   back: "M13 2L6 8l7 6zM3 2h2v12H3z",
+  client: "M8 1a3.500 3.500 0 010 7 3.500 3.500 0 010-7zM1 15c0-8 14-8 14 0z",
   election: "M2 13V4l3.5 3.5L8 2l2.5 5.5L14 4v9z",
   commit: "M6.4 13.4L1.6 8.6l2-2 2.8 2.8 6-6 2 2z",
   deletion: "M6 1h4v1.500h4v2H2v-2h4zM3 6h10l-1 9H4z",

@@ -13,7 +13,6 @@ export class Events {
     this.list = html("ol", { class: "rv-events", "aria-label": "Events" });
     this.element = html("section", { class: "rv-section rv-log" }, html("h2", {}, "Events"), this.list);
     this.items = [];
-    this.extend();
   }
 
   // Adds items for new events. A quiet event shares the item of the event before it.

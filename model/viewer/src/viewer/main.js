@@ -1,13 +1,14 @@
 // Shows a stream of events (`raftlab-events/2`) in an element.
 
 import { Curves } from "./curves.js";
-import { button, html, icon, marked } from "./dom.js";
+import { button, html, marked } from "./dom.js";
 import { Events, told } from "./events.js";
+import { Grid } from "./grid.js";
 import { Lanes } from "./lanes.js";
 import { Player } from "./player.js";
 import { Stage } from "./stage.js";
 import { Timeline } from "./timeline.js";
-import { MARKS, roleName } from "./words.js";
+import { roleName } from "./words.js";
 
 // Shows `stream` in `element`, and returns an object to control the viewer.
 //
@@ -17,9 +18,11 @@ import { MARKS, roleName } from "./words.js";
 // - `onSeek(moment, event)`: is called after each change of the moment
 // - `live`: true if more events follow; messages without an arrival are then still on their way
 // - `onMore()`: is called near the last event of playback, to `update` the stream; playback then never ends by itself
+// - `onResume()`: is called if playback starts at the last event, and returns the moment from which it plays
 // - `explain(event)`: returns elements that are shown after the description of an event
-// - `footer`: an element that is shown below the description of the event
-// - `isEmbedded`: true if the page around the viewer has the headline and owns the address; the stage is higher then
+// - `tools`: an element that is shown beside the player
+// - `hasNoKeys`: true if the arrow keys and the space key keep their usual meaning
+// - `isEmbedded`: true if the page around the viewer has the headline and owns the address, and shows `lists` itself
 export function mount(element, stream, options = {}) {
   const timeline = new Timeline(stream, options.live);
   const caption = html("div", { class: "rv-caption", "aria-live": "polite" });
@@ -36,7 +39,7 @@ export function mount(element, stream, options = {}) {
     panel.hidden = inspected === null;
     if (panel.hidden) return;
     const name = inspected;
-    const factsAt = (at) => facts(timeline.statesAt(at)[name]);
+    const factsAt = (at) => facts(timeline.statesAt(at)[name], name);
     const origin = ([term, value]) => {
       const isSet = (at) => factsAt(at).some((fact) => fact[0] === term && fact[1] === value);
       let at = moment;
@@ -50,9 +53,11 @@ export function mount(element, stream, options = {}) {
   };
   const seek = (moment) => player.go(moment);
   const stage = new Stage(timeline, { onServerClick: inspect, ...options });
-  const [events, curves] = [new Events(timeline, seek), new Curves(timeline)];
+  const [grid, events, curves] = [new Grid(timeline), new Events(timeline, seek), new Curves(timeline)];
   const lanes = new Lanes(timeline, seek, (axis) => curves.resize(axis));
   let described = null;
+  // The lists are drawn only while they are shown, and so have a width.
+  let listsWidth = 0;
   const show = (moment) => {
     // Heartbeats do not replace the description of the last important event. During playback, writes under load do not
     // replace it either.
@@ -60,49 +65,49 @@ export function mount(element, stream, options = {}) {
     while (shown && (player.isPlaying ? timeline.isPassing(shown) : timeline.isQuiet(shown))) shown--;
     const event = timeline.event(shown);
     stage.draw(moment, player.isPlaying);
-    lanes.draw(moment);
-    events.draw(shown);
-    curves.draw(moment);
+    grid.draw(moment);
+    if (listsWidth) for (const list of [lanes, events, curves]) list.draw(moment);
     drawPanel(moment);
-    if (event !== described || !shown) caption.replaceChildren(...(shown ? told(timeline, shown) : [html("p", {}, "Before the first event. Press play, or step with the arrow keys.")]), ...((options.explain && options.explain(event)) || []));
+    if (event !== described || !shown) caption.replaceChildren(...(shown ? told(timeline, shown) : [html("p", { class: "rv-effect" }, "Nothing has happened yet.")]), ...((options.explain && options.explain(event)) || []));
     described = event;
     clearTimeout(remembered);
     // Browsers allow only a few changes of the address per second.
     if (!options.isEmbedded && !player.isPlaying) remembered = setTimeout(() => history.replaceState(null, "", `#at=${timeline.time(moment)}`), 200);
     if (options.onSeek) options.onSeek(moment, timeline.event(moment));
   };
-  const player = new Player(timeline, show, (part) => stage.travel(part), options.onMore);
+  const player = new Player(timeline, show, (part) => stage.travel(part), options);
   // Playback waits while a finger or mouse button is down, so that a click hits what it points at.
   const hold = () => (player.isHeld = true);
   const release = () => setTimeout(() => (player.isHeld = false), 50);
-  const scene = html("div", { class: "rv-scene", onpointerdown: hold, onpointerup: release, onpointercancel: release, onpointerleave: release }, stage.element);
-  const main = html("div", { class: "rv-main" }, html("div", { class: "rv-left" }, scene, player.element, legend(timeline), caption, panel, options.footer), events.element);
-  const root = html("div", { class: "rv" }, !options.isEmbedded && headline(stream), main, lanes.element, curves.element, details(stream), log(timeline));
+  const scene = html("div", { class: "rv-scene" }, stage.element, grid.element, panel);
+  const lists = html("div", { class: "rv-lists" }, lanes.element, events.element, curves.element, details(stream), log(timeline));
+  const screen = html("div", { class: "rv-screen", onpointerdown: hold, onpointerup: release, onpointercancel: release, onpointerleave: release }, caption, scene, html("div", { class: "rv-controls" }, options.tools, player.element));
+  const root = html("div", { class: "rv" }, options.isEmbedded ? screen : [headline(stream), screen, lists]);
   element.replaceChildren(root);
 
-  const resize = () => {
-    // A hidden element has no width.
-    if (scene.clientWidth < 100) return;
-    stage.resize(Math.floor(scene.clientWidth));
-    lanes.resize(Math.floor(lanes.element.clientWidth));
-    events.draw(player.moment);
+  const drawLists = () => {
+    listsWidth = lists.clientWidth;
+    if (!listsWidth) return;
+    events.extend();
+    lanes.resize(listsWidth);
+    for (const list of [lanes, events, curves]) list.draw(player.moment);
   };
-  // A longer caption changes the height of the list, and nothing else.
-  let width = 0;
   const observer = new ResizeObserver(() => {
-    if (root.clientWidth !== width) resize();
-    else events.draw(player.moment);
-    width = root.clientWidth;
+    stage.resize();
+    if (lists.clientWidth !== listsWidth) requestAnimationFrame(drawLists);
   });
-  observer.observe(root);
+  for (const part of [stage.frame, lists]) observer.observe(part);
   const key = (event) => player.key(event);
   const follow = () => seek(startOf(timeline));
-  document.addEventListener("keydown", key);
+  if (!options.hasNoKeys) document.addEventListener("keydown", key);
   if (!options.isEmbedded) addEventListener("hashchange", follow);
-  resize();
+  stage.resize();
+  drawLists();
   player.seek(options.live && !options.onMore ? timeline.last : startOf(timeline));
 
   return {
+    // The element with the list of events, the lanes and the curves.
+    lists,
     // Replaces the stream by one that has the same events up to a moment. If the viewer shows the last of those, it moves
     // on to the new last event.
     update(next, moment) {
@@ -111,10 +116,8 @@ export function mount(element, stream, options = {}) {
       const isAtEnd = player.moment === moment;
       timeline.update(next, moment);
       player.extend();
-      events.extend();
       // The stage is not drawn again, so that messages keep moving.
-      if (stage.showsVoters !== timeline.members.size > 1) stage.resize(stage.width);
-      lanes.resize(lanes.width);
+      if (listsWidth) drawLists();
       if (isAtEnd && !player.isPlaying && !options.onMore) player.seek(timeline.last);
     },
     // Shows a moment: 0 is before the first event, and `length` is after the last.
@@ -143,12 +146,12 @@ export function mount(element, stream, options = {}) {
     get messages() { return timeline.inFlight(player.moment).map(({ message }) => message); },
     // Returns the faults that last at the present moment.
     get faults() { return timeline.faultsAt(player.moment); },
-    // Returns the requests that clients have sent up to the present moment.
-    get requests() { return [...timeline.requests.values()].filter(({ from }) => from <= player.moment); },
     // Returns the first event up to the present moment that violated a property, if there is one.
     get violation() { return timeline.events.slice(0, player.moment).find((event) => event.violation); },
     // Returns the states of all servers at the present moment, by name.
-    get state() { return timeline.statesAt(player.moment); },
+    get state() { return Object.fromEntries(timeline.serversAt(player.moment)); },
+    // Returns the names of the running servers that call themselves leader, the newest first.
+    get leaders() { return timeline.leadersAt(player.moment).map(([name]) => name); },
     play: () => player.isPlaying || player.toggle(),
     pause: () => player.pause(),
     // Opens or closes the panel with the whole state of a server.
@@ -161,6 +164,7 @@ export function mount(element, stream, options = {}) {
       document.removeEventListener("keydown", key);
       removeEventListener("hashchange", follow);
       root.remove();
+      lists.remove();
     },
   };
 }
@@ -185,27 +189,12 @@ function headline(stream) {
     about && html("details", {}, html("summary", {}, "Background"), html("p", {}, marked(about))));
 }
 
-// Explains the log entries and timers on the stage, and the marks on the slider.
-function legend(timeline) {
-  if (Object.values(timeline.states[0]).every((state) => state.fields)) return null;
-  const hasUnsynced = timeline.live || timeline.states.some((states) => Object.values(states).some((state) => state.log.some((entry) => !entry.durable)));
-  const marks = Object.keys(MARKS).filter((mark) => timeline.live || timeline.events.some((event) => event.mark === mark));
-  const sample = (className, text) => html("span", {}, html("i", { class: className }, "1"), text);
-  return html("p", { class: "rv-legend" },
-    sample("rv-sample", "log entry with its term"),
-    sample("rv-sample rv-committed", "committed"),
-    sample("rv-sample rv-elsewhere", "committed, but the server does not know that"),
-    hasUnsynced && sample("rv-sample rv-unsynced", "not on disk"),
-    timeline.hasTimers && html("span", {}, html("i", { class: "rv-sample rv-ring" }), "time until an election"),
-    marks.map((mark) => html("span", {}, icon(mark, 13), MARKS[mark])));
-}
-
 // Returns the whole state of a server: names and values.
-function facts(state) {
+function facts(state, name) {
   const list = (values) => (values || []).join(", ") || null;
   const own = (state.fields || []).map((field) => (/^\w+: /.test(field) ? [field.split(": ")[0], field.slice(field.indexOf(": ") + 2)] : ["state", field]));
   const rows = state.fields ? own : [
-    ["role", roleName(state)],
+    ["role", roleName(state, name)],
     ["term", `${state.term}`],
     ["vote", state.vote || "none"],
     ["leader", state.leader || "unknown"],

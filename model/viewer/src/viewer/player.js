@@ -12,13 +12,13 @@ const COMMITS = 12;
 const AHEAD = 1500;
 
 export class Player {
-  // `show` draws a moment, and `travel` moves the messages between two moments. With `more`, playback has no end:
-  // `more` is called when the last event is near, and adds others.
-  constructor(timeline, show, travel, more) {
+  // `show` draws a moment, and `travel` moves the messages between two moments. The options are those of `mount`.
+  constructor(timeline, show, travel, { onMore, onResume }) {
     this.timeline = timeline;
     this.show = show;
     this.travel = travel;
-    this.more = more;
+    this.more = onMore;
+    this.resume = onResume;
     this.position = 0;
     this.moment = 0;
     this.isPlaying = false;
@@ -112,7 +112,7 @@ export class Player {
     if (this.isPlaying) return this.pause();
     this.isPlaying = true;
     this.showButton();
-    if (this.moment === this.timeline.last && !this.more) this.seek(this.timeline.prelude);
+    if (this.moment === this.timeline.last) this.seek(this.resume?.() ?? this.timeline.prelude);
     this.now = null;
     this.frame = requestAnimationFrame((now) => this.forward(now));
   }

@@ -1,78 +1,63 @@
-// The stage: servers in a circle, the links between them, and messages on their way.
+// The stage: servers in a circle, the links between them, messages on their way, and the client.
 
-import { arrowhead, button, clip, svg, textWidth } from "./dom.js";
-import { contentText, deletedEntries, describe, lastIndex, messageText, roleName, voteText, votersText, written } from "./words.js";
+import { arrowhead, button, clip, html, icon, svg, textWidth } from "./dom.js";
+import { counted, describe, messageText, quorum, roleName } from "./words.js";
 
-// Sizes of a server's card in pixels, for stages of three widths.
-const LARGE = { width: 240, height: 114, badge: 19, title: 18, text: 14, slot: 30, slotHeight: 29, pill: 13.5, isNarrow: false };
-const WIDE = { width: 196, height: 104, badge: 15, title: 15, text: 12.5, slot: 25, slotHeight: 24, pill: 12, isNarrow: false };
-const NARROW = { width: 118, height: 86, badge: 11, title: 12, text: 11, slot: 20, slotHeight: 19, pill: 10.5, isNarrow: true };
-const GAP = 3;
-// Width of the mark for entries that are left out.
-const DOTS = 13;
-// Maximum width of the value in an entry.
-const VALUE = 62;
-// Height of the line with the voters, which is shown if the configuration changes.
-const VOTERS = 17;
+// Sizes are in the stage's own units, which scale with it.
+const RADIUS = 37;
+// Distance between the middle of a server and the edge of the stage.
+const BORDER = RADIUS + 15;
+// Width of the client's column.
+const CLIENT = 135;
+// Font size of messages.
+const PILL = 12.5;
+// Number of requests that the client shows.
+const CLIENT_ROWS = 3;
 
 export class Stage {
   constructor(timeline, handlers) {
     this.timeline = timeline;
     this.handlers = handlers;
-    this.links = svg("g", { class: "rv-links" });
-    this.traces = svg("g", { class: "rv-traces", "aria-hidden": "true" });
-    this.cards = svg("g", {});
-    this.pills = svg("g", { class: "rv-pills" });
-    this.element = svg("svg", { class: "rv-stage", role: "group", "aria-label": "Servers and messages" }, arrowhead("rv-head", 7), this.links, this.traces, this.pills, this.cards);
-    this.groups = new Map(timeline.servers.map((name) => [name, this.server(name)]));
-    this.cards.append(...this.groups.values());
-    this.tags = new Map();
+    const layers = Array.from({ length: 5 }, () => svg("g", {}));
+    [this.islands, this.links, this.client, this.traces, this.pills] = layers;
+    // A server stays the same element, so that it keeps the focus.
+    this.groups = new Map(timeline.servers.map((name) => [name, svg("g", { "data-server": name, ...button((event) => handlers.onServerClick(name, event)) })]));
+    this.picture = svg("svg", { class: "rv-stage", role: "group", "aria-label": "Servers and messages" }, arrowhead("rv-head", 5), layers, [...this.groups.values()]);
+    this.quorum = html("p", { class: "rv-quorum" });
+    this.requests = html("ul", { class: "rv-requests", "aria-label": "Requests of clients" });
+    this.frame = html("div", { class: "rv-frame" }, this.picture);
+    this.element = html("div", { class: "rv-cluster" }, this.quorum, this.frame, this.requests);
     this.moment = 0;
   }
 
-  // Creates the group of a server. It stays the same element, so that it keeps the focus.
-  server(name) {
-    return svg("g", { class: "rv-server", "data-server": name, ...button((event) => this.handlers.onServerClick(name, event)) });
+  // Fits the picture into its frame.
+  resize() {
+    const { clientWidth: width, clientHeight: height } = this.frame;
+    const isNarrow = getComputedStyle(this.requests).position === "static";
+    this.left = isNarrow || this.timeline.unit === "step" ? 0 : CLIENT;
+    const least = this.timeline.servers.length > 5 ? 380 : 330;
+    const scale = Math.min(height / least, width / (least + 70 + this.left)) || 1;
+    [this.width, this.height] = [width / scale, height / scale];
+    this.picture.setAttribute("viewBox", `0 0 ${this.width} ${this.height}`);
+    this.requests.style.cssText = `--scale: ${scale}; --top: ${this.frame.offsetTop}px`;
+    this.draw(this.moment, this.isPlaying);
   }
 
-  // Places the servers for this width and returns the height.
-  resize(width) {
-    const count = this.timeline.servers.length;
-    const size = { ...(width < 620 ? NARROW : width < 760 || count > 5 ? WIDE : LARGE) };
-    if (size.isNarrow && count > 5) size.width = 104;
-    this.showsVoters = this.timeline.members.size > 1;
-    if (this.showsVoters) size.height += VOTERS;
-    const height = this.height(width, count, size) + (this.showsVoters ? 2 * VOTERS : 0);
-    // Two servers stand next to each other, four in a square, and others start at the top.
-    const start = { 2: Math.PI, 4: -Math.PI * 0.75 }[count] || -Math.PI / 2;
-    const place = (at) => start + (2 * Math.PI * at) / count;
-    const angles = this.timeline.servers.map((_, at) => place(at));
-    const [sines, cosines] = [angles.map(Math.sin), angles.map(Math.cos)];
-    // Six or more servers stand in rows of the same height, so that their cards have room.
-    const rows = [...new Set(sines.map((sine) => sine.toFixed(6)))].sort((one, other) => one - other);
-    if (count > 5) sines.forEach((sine, at) => (sines[at] = rows.indexOf(sine.toFixed(6))));
-    const [highest, lowest] = [Math.min(...sines), Math.max(...sines)];
-    // The outermost cards touch the margins. Above a card is room for its tag.
-    const [top, bottom] = [size.height / 2 + 18, height - size.height / 2 - 12];
-    const y = (sine) => (lowest - highest < 0.01 ? (top + bottom) / 2 : top + ((sine - highest) / (lowest - highest)) * (bottom - top));
-    const radius = count === 1 ? 0 : Math.min((width - size.width) / 2 - 8, count < 4 ? 270 : 300) / Math.max(...cosines);
-    this.size = size;
-    this.width = width;
-    this.places = new Map(this.timeline.servers.map((name, at) => [name, { x: width / 2 + cosines[at] * radius, y: y(sines[at]) }]));
-    this.element.setAttribute("viewBox", `0 0 ${width} ${height}`);
-    this.element.setAttribute("width", width);
-    this.element.setAttribute("height", height);
-    for (const [name, group] of this.groups) {
-      const { x, y } = this.places.get(name);
-      group.setAttribute("transform", `translate(${x - size.width / 2} ${y - size.height / 2})`);
-    }
-    this.draw(this.moment);
-  }
-
-  height(width, count, size) {
-    if (count < 3) return size.height + (count === 1 ? 40 : 110);
-    if (width < 620) return { 3: 270, 4: 280, 5: 390 }[count] || 460;
-    return ({ 3: 370, 4: 370, 5: 480 }[count] || 530) + (this.handlers.isEmbedded ? 60 : 0);
+  // Places the servers on an ellipse. They change places only if that brings the groups of a partition together.
+  arrange(names, groups) {
+    const groupOf = (name) => groups.find((group) => group.includes(name));
+    const borders = names.filter((name, at) => groupOf(name) !== groupOf(names.at(at - 1)));
+    const order = borders.length > groups.length ? groups.flat() : names;
+    // Two servers stand next to each other, and others start at the top.
+    const angles = order.map((_, at) => (order.length === 2 ? Math.PI : -Math.PI / 2) + (2 * Math.PI * at) / order.length);
+    const spread = (values, middle, length) => {
+      const [low, high] = [Math.min(...values), Math.max(...values)];
+      return values.map((value) => (high - low < 0.01 ? middle : middle + ((value - low) / (high - low) - 0.5) * length));
+    };
+    const [across, down] = [this.width - this.left - 2 * BORDER - 12, this.height - 2 * BORDER];
+    const xs = spread(angles.map(Math.cos), (this.width + this.left) / 2, Math.min(across, down * 1.6));
+    const ys = spread(angles.map(Math.sin), this.height / 2, Math.min(down, across * 1.1));
+    this.places = new Map(order.map((name, at) => [name, { x: xs[at], y: ys[at] }]));
   }
 
   // Draws a moment.
@@ -80,187 +65,99 @@ export class Stage {
     this.moment = moment;
     this.isPlaying = isPlaying;
     this.next = null;
-    const event = this.timeline.event(moment);
-    const states = this.timeline.statesAt(moment);
-    const isQuiet = this.timeline.isQuiet(moment);
-    const faults = this.timeline.faultsAt(moment);
-    this.drawLinks(faults);
+    const [event, faults] = [this.timeline.event(moment), this.timeline.faultsAt(moment)];
+    const states = new Map(this.timeline.serversAt(moment));
+    const cut = new Set(faults.flatMap((fault) => fault.cut || []).map((pair) => pair.join(" ")));
+    const groups = connected([...states.keys()], cut);
+    this.arrange([...states.keys()], groups);
+    this.drawGroups(groups, states);
+    this.drawLinks(faults, cut, groups);
     this.rings = [];
     for (const [name, group] of this.groups) {
-      const isActive = Boolean(event) && event.server === name && !isQuiet;
-      const violation = event && event.violation;
-      const isWrong = Boolean(violation) && (violation.servers || []).includes(name);
-      const state = states[name];
+      const [state, place] = [states.get(name), this.places.get(name)];
+      group.style.cssText = state ? `transform: translate(${place.x}px, ${place.y}px)` : "display: none";
+      if (!state) continue;
+      const isActive = event?.server === name && !this.timeline.isQuiet(moment);
+      const isWrong = event?.violation?.servers?.includes(name);
       group.setAttribute("class", `rv-server rv-${state.role} rv-is-${state.status || "running"}${isActive ? " rv-active" : ""}${isWrong ? " rv-wrong" : ""}`);
       group.setAttribute("aria-label", describe(name, state));
-      const tag = this.tag(name, state, event, isWrong, faults);
-      this.tags.set(name, tag);
-      group.replaceChildren(...this.card(name, state, tag));
+      group.replaceChildren(...this.server(name, state, isWrong ? "violation" : this.tag(name, state, event, faults)).filter(Boolean));
     }
+    if (this.timeline.unit === "us") this.drawClient();
     this.slots = this.layout(moment);
     this.drawArrival(moment);
     this.pills.replaceChildren(...[...this.slots.values()].map((slot) => slot.element));
   }
 
-  // Returns a short warning for the edge of a card.
-  tag(name, state, event, isWrong, faults) {
-    if (isWrong) return "violation";
-    if (event && event.server === name && event.kind === "crash") return "crashed";
-    const gone = event && event.server === name ? deletedEntries(this.timeline.states[this.moment - 1][name], state) : [];
-    if (gone.length) return gone.length > 1 ? `${gone.length} entries deleted` : `entry ${gone[0].index}${written(gone[0]) && ` (${written(gone[0])})`} deleted`;
-    // A long log is not known in full.
-    if (event && event.server === name && event.kind === "truncate") return "entries deleted";
+  // Shows the quorum, and each group of a partition with its running voters against it.
+  drawGroups(groups, states) {
+    const all = this.timeline.votersAt(this.moment);
+    const sides = (groups.length > 1 ? groups : []).map((names) => {
+      // The groups disagree about the voters if a membership change has reached only one of them.
+      const voters = this.timeline.votersAt(this.moment, names);
+      const size = names.filter((name) => voters.includes(name) && states.get(name).status !== "down").length;
+      return { names, look: size >= quorum(voters) ? "rv-majority" : "rv-minority", text: `${size} of ${voters.length}, ${size >= quorum(voters) ? "has" : "lacks"} quorum ${quorum(voters)}` };
+    });
+    const outline = (names) => `M${names.map((name) => Object.values(this.places.get(name))).join("L")}z`;
+    this.islands.replaceChildren(...sides.map(({ names, look }) => svg("path", { class: `rv-island ${look}`, d: outline(names), "stroke-width": 2 * BORDER - 4 })));
+    this.quorum.replaceChildren(
+      html("b", {}, all.length > 0 && `${counted(all.length, "voter")} · quorum ${quorum(all)} · tolerates ${counted(all.length - quorum(all), "failure")}`),
+      ...sides.map(({ names, look, text }) => html("span", { class: look }, `${names.join(" ")}: ${text}`)));
+  }
+
+  // Draws the client with its last requests, and an arrow while one is open or has just been answered.
+  drawClient() {
+    const shown = [...this.timeline.requests.values()].filter(({ from }) => from <= this.moment).slice(-CLIENT_ROWS).reverse();
+    this.requests.replaceChildren(...shown.map(({ text, server, to, answer, isDone, took, label, violation }) => {
+      const look = !(to <= this.moment) ? "waiting" : violation ? "stale" : isDone ? "done" : "unconfirmed";
+      return html("li", { class: `rv-${look}`, title: to <= this.moment && label }, text, this.places.has(server) && html("span", {}, ` → ${server}`),
+        html("b", {}, look === "waiting" ? "waiting …" : violation ? `stale: ${answer}` : !isDone ? answer : `${answer} · ${(took / 1000).toFixed(took < 1e4 ? 1 : 0)} ms`));
+    }));
+    const client = { x: 34, y: 30 };
+    // A client that is not bound to a server looks for the leader.
+    const target = (server) => this.places.get(server) || (server !== "follower" && this.places.get(this.timeline.leadersAt(this.moment)[0]?.[0]));
+    const arrows = shown.filter(({ to, server }) => !(to < this.moment) && target(server)).map(({ to, server }) => {
+      const way = between(client, target(server), 0);
+      return arrow("rv-asks", ...(to === this.moment ? [way.at(1), way.at(0)] : [way.at(0), way.at(1)]));
+    });
+    this.client.replaceChildren(svg("g", { transform: "translate(18 8)" }, icon("client", 32)), svg("text", { x: client.x, y: 54, "font-size": 13, "text-anchor": "middle" }, "client"), ...arrows);
+  }
+
+  // Returns a short warning about a server.
+  tag(name, state, event, faults) {
+    if (event?.server === name && event.kind === "crash" && state.status !== "down") return "crashed";
     if (state.disk_stalled) return "disk stalled";
-    const tags = [...new Set(faults.filter(({ tag, servers }) => tag && servers.length === 1 && servers[0] === name).map(({ tag }) => tag))];
-    const all = tags.join(", ");
-    return tags.length < 2 || textWidth(all, 11, 700) < this.size.width - 20 ? all : `${tags.at(-1)} +${tags.length - 1}`;
+    const tags = [...new Set(faults.filter(({ tag, servers, cut }) => tag && !cut && String(servers) === name).map(({ tag }) => tag))];
+    return tags.length > 1 ? `${tags.at(-1)} +${tags.length - 1}` : tags[0];
   }
 
-  card(name, state, tag) {
-    const { width, height, badge, title, text, isNarrow } = this.size;
-    const center = { cx: badge + 10, cy: badge + 11 };
-    const frame = [
-      svg("rect", { class: "rv-card", width, height, rx: 10 }),
-      svg("circle", { class: "rv-badge", ...center, r: badge }),
-      svg("text", { class: "rv-name", x: center.cx, y: center.cy + title * 0.35, "font-size": title - 1, "text-anchor": "middle" }, name),
-    ];
-    if (state.fields) return [...frame, ...this.fields(state.fields)];
-    const left = center.cx + badge + 9;
-    const role = isNarrow && state.role === "pre-candidate" ? "Pre-vote" : roleName(state);
-    const parts = [...frame, this.timer(name, state, center, badge), this.line(role, left, isNarrow ? 26 : center.cy - 2, title, "rv-role")];
-    const facts = `term ${state.term} · ${voteText(state)}`;
-    parts.push(isNarrow ? this.line(facts, 9, 50, text) : this.line(facts, left, center.cy + text + 2, text));
-    parts.push(...this.log(state, isNarrow ? 59 : 2 * badge + 28));
-    if (this.showsVoters) {
-      const whole = votersText(state);
-      const size = textWidth(whole, text) < width - 16 ? text : text - 1.5;
-      const voters = textWidth(whole, size) < width - 14 ? whole : votersText(state, "");
-      parts.push(this.line(voters, 10, height - 10, size));
-    }
-    if (tag) {
-      const size = textWidth(tag, 11, 700) + 14;
-      // The tag can be wider than the card, but stays on the stage.
-      const x = Math.max(width - size - 8, width / 2 + 4 - this.places.get(name).x);
-      parts.push(plate(tag, { x: x + size / 2, y: 0 }, size));
-    }
-    return parts.filter(Boolean);
-  }
-
-  // Draws a line of text on a card, as far as it fits.
-  line(content, x, y, size, className = "rv-facts") {
-    return svg("text", { class: className, x, y, "font-size": size }, clip(content, this.size.width - x - 4, size, className === "rv-role" ? 700 : 400));
-  }
-
-  // Draws the state of a server that does not run Raft. Short fields share a line if there are many. The panel shows those for which
-  // there is still no room.
-  fields(fields) {
-    const { width, height, badge, title, text, isNarrow } = this.size;
-    const [center, left] = [badge + 10, 2 * badge + 19];
-    // A struct begins with its name.
-    const [first, ...rest] = /: /.test(fields[0]) ? ["", ...fields] : fields;
-    const above = first && !isNarrow ? 1 : 0;
-    const room = Math.floor((height - 2 * badge - 14) / (text + 4));
-    const below = shareLines(rest.slice(above), room, (content) => textWidth(content, text) < width - 14);
-    return [
-      first && this.line(first, left, isNarrow ? 26 : center - 1, title, "rv-role"),
-      first && !isNarrow && rest[0] && this.line(rest[0], left, center + text + 3, text),
-      ...below.map((field, at) => this.line(field, 10, 2 * badge + 26 + at * (text + 4), text)),
-    ];
+  server(name, state, tag) {
+    const line = (text, y, size, weight) => svg("text", { y, "font-size": size, "font-weight": weight, "text-anchor": "middle" }, clip(text, 2 * RADIUS - 4, size, weight));
+    const [disc, warning] = [svg("circle", { class: "rv-disc", r: RADIUS }), tag && plate(tag, { x: 0, y: -RADIUS - 2 })];
+    if (state.fields) return [disc, line(name, 6, 18, 700), warning];
+    // A candidate has a dot for each voter, which is filled when it has that vote.
+    const ballots = (state.votes && state.status !== "down" && state.voters) || [];
+    return [disc, this.timer(name, state), line(name, -10, 19, 700), line(roleName(state, name), 6, 12, 400), line(`term ${state.term}`, 22, 12, 700), warning,
+      ...ballots.map((voter, at) => svg("circle", { class: `rv-ballot${state.votes.includes(voter) ? " rv-granted" : ""}`, cx: (at - (ballots.length - 1) / 2) * 14, cy: RADIUS + 3, r: 5.5 }))];
   }
 
   // Draws the rest of the time until an election as a ring.
-  timer(name, state, { cx, cy }, radius) {
+  timer(name, state) {
     const timer = this.timeline.timer(name, this.moment);
     if (!timer || state.status === "paused" || timer.to <= timer.from) return null;
     const left = Math.max(0, Math.min(1, (timer.to - this.timeline.time(this.moment)) / (timer.to - timer.from)));
-    const ring = svg("circle", { class: "rv-timer", cx, cy, r: radius, pathLength: 1, "stroke-dasharray": `${left} 1`, transform: `rotate(-90 ${cx} ${cy})` }, svg("title", {}, "Time until an election"));
+    const ring = svg("circle", { class: "rv-timer", r: RADIUS + 3, pathLength: 1, "stroke-dasharray": `${left} 1`, transform: "rotate(-90)" }, svg("title", {}, "Time until an election"));
     this.rings.push({ ring, timer });
     return ring;
   }
 
-  // Draws the newest entries of a log, and an older one if it matters more.
-  log(state, top) {
-    const { slot, slotHeight, text, width } = this.size;
-    const indexSize = this.size.isNarrow ? 0 : text * 0.76;
-    const y = top + (indexSize ? 8 : 0);
-    const last = lastIndex(state);
-    if (!last) return [svg("text", { class: "rv-empty", x: 10, y: y + slotHeight / 2 + 4, "font-size": text }, "empty log")];
-    // Returns as many of the newest entries as fit beside something of this width.
-    const newest = (used) => {
-      const entries = [];
-      let room = width - 20 - used + GAP;
-      for (let at = state.log.length - 1; at >= 0 && state.log[at].index === last - entries.length; at--) {
-        room -= this.slot(state.log[at]) + GAP;
-        if (room < 0) break;
-        entries.unshift(state.log[at]);
-      }
-      return entries;
-    };
-    const older = Math.max(slot, textWidth(`≤${last}`, text - 1) + 4) + GAP;
-    let shown = newest(0);
-    if (shown.length < last) shown = newest(older);
-    const notable = this.notable(state, shown);
-    if (notable) shown = [notable, ...newest(older + this.slot(notable) + GAP + DOTS + GAP)];
-    const parts = [];
-    let [x, next] = [10, 1];
-    const leaveOut = (to) => {
-      const [label, size] = next === 1 ? [`≤${to}`, older - GAP] : ["…", DOTS];
-      const title = `Index ${next} to ${to}${state.snapshot >= to ? ", in the snapshot" : ""}`;
-      parts.push(svg("g", { class: "rv-older" }, svg("title", {}, title), svg("rect", { x, y, width: size, height: slotHeight, rx: 3 }), svg("text", { x: x + size / 2, y: y + slotHeight / 2 + 4, "font-size": text - 1, "text-anchor": "middle" }, label)));
-      x += size + GAP;
-    };
-    for (const entry of shown) {
-      if (entry.index > next) leaveOut(entry.index - 1);
-      parts.push(this.entry(entry, state, x, y, indexSize));
-      x += this.slot(entry) + GAP;
-      next = entry.index + 1;
-    }
-    if (next <= last) leaveOut(last);
-    return parts;
-  }
-
-  // Returns the older entry that matters most, if the newest ones do not tell the story: the first one that is not
-  // committed, or the last one that a client wrote by name.
-  notable({ log }, newest) {
-    const older = log.filter((entry) => !newest.includes(entry));
-    const open = older.filter((entry) => !this.timeline.isCommitted(entry, this.moment));
-    return open.find(written) || open[0] || (!newest.some(written) && older.findLast(written));
-  }
-
-  // Returns what a client wrote with an entry, if the card has room for such texts.
-  value(entry) {
-    const value = entry.kind === "configuration" ? "conf" : written(entry);
-    return this.size.isNarrow ? "" : clip(value, VALUE, this.size.text * 0.68);
-  }
-
-  // Returns the width of an entry.
-  slot(entry) {
-    return Math.max(this.size.slot, textWidth(this.value(entry), this.size.text * 0.68) + 7);
-  }
-
-  entry(entry, state, x, y, indexSize) {
-    const { slotHeight, text } = this.size;
-    const [slot, shown] = [this.slot(entry), this.value(entry)];
-    const isKnown = entry.index <= state.commit;
-    const isCommitted = isKnown || this.timeline.isCommitted(entry, this.moment);
-    const commitment = isKnown ? ", committed" : isCommitted ? ", committed, but this server does not know that" : "";
-    const title = `index ${entry.index}, term ${entry.term}${contentText(entry)}${commitment}${entry.durable ? "" : ", not on disk"}`;
-    const middle = x + slot / 2;
-    return svg("g", { class: `rv-entry rv-term-${(entry.term + 7) % 8}${isKnown ? " rv-committed" : isCommitted ? " rv-elsewhere" : ""}${entry.durable ? "" : " rv-unsynced"}` },
-      svg("title", {}, title),
-      indexSize && svg("text", { class: "rv-index", x: middle, y: y - 3.5, "font-size": indexSize, "text-anchor": "middle" }, entry.index),
-      svg("rect", { x, y, width: slot, height: slotHeight, rx: 3 }),
-      svg("text", { x: middle, y: y + (shown ? slotHeight * 0.48 : slotHeight / 2 + text * 0.36), "font-size": shown ? text - 1 : text, "text-anchor": "middle" }, entry.term),
-      shown && svg("text", { class: "rv-value", x: middle, y: y + slotHeight * 0.86, "font-size": text * 0.68, "text-anchor": "middle" }, shown));
-  }
-
-  drawLinks(faults) {
-    const cut = new Set(faults.flatMap((fault) => fault.cut || []).map((pair) => pair.join(" ")));
-    const [parts, tags] = [[], []];
-    this.cuts = [];
-    const names = this.timeline.servers;
+  drawLinks(faults, cut, groups) {
+    const [parts, tags, names] = [[], [], groups.flat()];
+    // Boxes that labels must not cover.
+    this.taken = [...this.places.values()].map((place) => ({ ...place, width: 1.8 * RADIUS, height: 1.8 * RADIUS }));
     names.forEach((from, at) => names.slice(at + 1).forEach((to) => {
-      const [a, b] = [this.places.get(from), this.places.get(to)];
+      if (!groups.some((group) => group.includes(from) && group.includes(to))) return;
+      const [a, b] = [0, 1].map(this.path(from, to, 0).at);
       const ends = { x1: a.x, y1: a.y, x2: b.x, y2: b.y };
       const [there, back] = [cut.has(`${from} ${to}`), cut.has(`${to} ${from}`)];
       const slow = faults.findLast(({ tag, servers }) => tag && servers.includes(from) && servers.includes(to));
@@ -272,64 +169,52 @@ export class Stage {
         parts.push(svg("line", { class: "rv-hit", ...ends, ...click }, svg("title", {}, `Link between ${from} and ${to}`)));
       }
     }));
-    this.links.replaceChildren(...parts, ...tags.filter(Boolean));
+    // Links that have not changed stay, so that they keep the focus.
+    const links = svg("g", {}, parts, tags);
+    if (!links.isEqualNode(this.links)) this.links.replaceChildren(...links.children);
   }
 
   // Names the fault of a link in its middle.
   linkTag(from, to, word) {
     const [width, height] = [textWidth(word, 11, 700) + 12, 18];
-    const cards = [...this.places.values()].map((place) => ({ ...place, width: this.size.width + 6, height: this.size.height + 24 }));
-    const spot = free(this.path(from, to, 0), 0.5, { width, height }, [...cards, ...this.cuts]);
+    const spot = free(this.path(from, to, 0), 0.5, { width, height }, this.taken);
     // If the label does not fit, only the dotted line shows the fault.
     if (!spot) return null;
-    this.cuts.push({ ...spot, width, height });
-    return plate(word, spot, width);
+    this.taken.push({ ...spot, width, height });
+    return plate(word, spot);
   }
 
-  // Returns the visible part of a link. Messages keep to its right side, at a distance of `aside` pixels.
   path(from, to, aside) {
-    const [a, b] = [this.places.get(from), this.places.get(to)];
-    const length = Math.hypot(b.x - a.x, b.y - a.y) || 1;
-    const [dx, dy] = [(b.x - a.x) / length, (b.y - a.y) / length];
-    const edge = Math.min(this.size.width / 2 / Math.abs(dx || 1e-9), this.size.height / 2 / Math.abs(dy || 1e-9)) + 3;
-    const visible = Math.max(0, length - 2 * edge);
-    const at = (part) => ({ x: a.x + dx * (edge + visible * part) - dy * aside, y: a.y + dy * (edge + visible * part) + dx * aside });
-    return { at, visible, dx, dy };
+    return between(this.places.get(from), this.places.get(to), aside);
   }
 
   // Draws the way of the message that has just arrived.
   drawArrival(moment) {
     const message = this.timeline.messages.get(this.timeline.event(moment)?.delivered);
-    if (!message || (this.isPlaying && this.timeline.isRoutine(message)) || !this.places.has(message.from) || !this.places.has(message.to)) return this.traces.replaceChildren();
+    if (!message || (this.isPlaying && this.timeline.unit === "us") || this.timeline.isRoutine(message) || !this.places.has(message.from) || !this.places.has(message.to)) return this.traces.replaceChildren();
     const path = this.path(message.from, message.to, ASIDE);
-    const [tail, head] = [path.at(0), path.at(1)];
-    this.traces.replaceChildren(svg("line", { class: `rv-trace ${family(message.kind)}`, x1: tail.x, y1: tail.y, x2: head.x, y2: head.y, "marker-end": "url(#rv-head)" }));
+    this.traces.replaceChildren(arrow(family(message.kind), path.at(0), path.at(1)));
   }
 
   // Returns a free place for each message that is on its way, and for the one that has just arrived.
   layout(moment) {
     const slots = new Map();
-    const taken = [...this.places].map(([name, { x, y }]) => {
-      const tag = this.tags.get(name) ? 10 : 0;
-      return { x, y: y - tag / 2, width: this.size.width, height: this.size.height + tag };
-    });
-    taken.push(...this.cuts);
+    const taken = [...this.taken];
     const arrived = this.timeline.messages.get(this.timeline.event(moment)?.delivered);
     const shown = this.timeline.inFlight(moment);
-    if (arrived && !(this.isPlaying && this.timeline.unit === "us") && this.places.has(arrived.from) && this.places.has(arrived.to)) {
+    if (arrived && !(this.isPlaying && this.timeline.unit === "us") && !this.timeline.isRoutine(arrived) && this.places.has(arrived.from) && this.places.has(arrived.to)) {
       shown.unshift({ message: arrived, fate: "arrived", progress: 0.5 });
       taken.push({ ...this.path(arrived.from, arrived.to, ASIDE).at(0.97), width: 12, height: 12 });
     }
     for (const { message, fate, progress } of shown) {
       if (slots.has(message.id) || !this.places.has(message.from) || !this.places.has(message.to)) continue;
-      const size = this.size.pill;
       const path = this.path(message.from, message.to, ASIDE);
       if (this.timeline.isRoutine(message)) {
         const spot = path.at(progress);
         slots.set(message.id, { ...spot, path, fate, element: this.pill(message, fate, spot, { width: 9, height: 9 }, false) });
         continue;
       }
-      const whole = { width: textWidth(message.label, size, 600) + 12, height: size + 7 };
+      const whole = { width: textWidth(message.label, PILL, 600) + 12, height: PILL + 7 };
       // Without room for its label, a message is a dot.
       const dot = { width: 13, height: 13 };
       const box = free(path, progress, whole, taken) ? whole : dot;
@@ -344,10 +229,10 @@ export class Stage {
     const isOpen = this.handlers.onMessageClick && fate !== "arrived";
     const click = isOpen ? button((event) => this.handlers.onMessageClick(message, event)) : {};
     const title = `${messageText(message)}${fate === "lost" ? " (never arrives)" : ""}`;
-    return svg("g", { class: `rv-pill rv-${fate} ${family(message.kind)}${isOpen ? " rv-open" : ""}`, "data-message": message.id, transform: `translate(${x} ${y})`, ...click },
+    return svg("g", { class: `rv-pill rv-${fate} ${family(message.kind)}${isOpen ? " rv-open" : ""}`, "data-message": message.id, transform: `translate(${x} ${y})`, ...click, tabindex: isOpen && !this.isPlaying && 0 },
       svg("title", {}, title),
       svg("rect", { x: -width / 2, y: -height / 2, width, height, rx: height / 2 }),
-      hasLabel && svg("text", { y: this.size.pill * 0.35, "font-size": this.size.pill, "text-anchor": "middle" }, message.label));
+      hasLabel && svg("text", { y: PILL * 0.35, "font-size": PILL, "text-anchor": "middle" }, message.label));
   }
 
   // Moves messages and election timers towards the next moment. `part` is 0 at the present moment, and 1 at the next.
@@ -363,34 +248,47 @@ export class Stage {
     for (const [id, slot] of this.slots) {
       const isArriving = event && event.delivered === id;
       const goal = isArriving ? slot.path.at(1) : this.next.slots.get(id);
-      if (slot.fate === "arrived" || slot.fate === "lost" || !goal) {
+      if (slot.fate === "arrived" || !goal) {
         slot.element.style.opacity = isArriving ? 1 : 1 - part;
         if (!isArriving) continue;
       }
-      const eased = part * part * (3 - 2 * part);
+      const eased = this.timeline.unit === "step" ? part * part * (3 - 2 * part) : part;
       slot.element.setAttribute("transform", `translate(${slot.x + (goal.x - slot.x) * eased} ${slot.y + (goal.y - slot.y) * eased})`);
     }
   }
 }
 
-// Joins neighbouring fields that fit into one line, until there are at most `room` lines.
-function shareLines(fields, room, fits) {
-  const lines = [...fields];
-  for (let at = 0; lines.length > room && at + 1 < lines.length; ) {
-    const both = `${lines[at]}, ${lines[at + 1]}`;
-    if (fits(both)) lines.splice(at, 2, both);
-    else at += 1;
+// Returns the groups of servers between which no message passes. `cut` has the links that are cut, such as `n1 n2`.
+function connected(names, cut) {
+  const groups = [];
+  for (const name of names) {
+    if (groups.flat().includes(name)) continue;
+    const reached = new Set([name]);
+    for (const one of reached) for (const other of names) if (!cut.has(`${one} ${other}`) || !cut.has(`${other} ${one}`)) reached.add(other);
+    groups.push(names.filter((member) => reached.has(member)));
   }
-  return lines.slice(0, room);
+  return groups;
 }
 
+// Returns the visible part of the line between two servers, moved to its right by `aside`.
+function between(a, b, aside) {
+  const length = Math.hypot(b.x - a.x, b.y - a.y) || 1;
+  const [dx, dy, edge] = [(b.x - a.x) / length, (b.y - a.y) / length, RADIUS + 5];
+  const visible = Math.max(0, length - 2 * edge);
+  const at = (part) => ({ x: a.x + dx * (edge + visible * part) - dy * aside, y: a.y + dy * (edge + visible * part) + dx * aside });
+  return { at, visible, dx, dy };
+}
+
+const arrow = (look, tail, head) => svg("line", { class: `rv-trace ${look}`, x1: tail.x, y1: tail.y, x2: head.x, y2: head.y, "marker-end": "url(#rv-head)" });
+
 // Returns a few words on a colored plate, with its middle at a point.
-function plate(words, { x, y }, width) {
+function plate(words, { x, y }) {
+  const width = textWidth(words, 11, 700) + 12;
   return svg("g", { class: "rv-tag" }, svg("rect", { x: x - width / 2, y: y - 9, width, height: 18, rx: 9 }), svg("text", { x, y: y + 4, "font-size": 11, "text-anchor": "middle" }, words));
 }
 
 // Distance between a message and the middle of its link.
-const ASIDE = 13;
+const ASIDE = 10;
 
 // Returns the classes that color a kind of message.
 export function family(kind) {

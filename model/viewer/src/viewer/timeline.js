@@ -5,18 +5,16 @@
 // The film is the schedule of playback: it says how long each event is shown. Important events stay long enough to
 // read; heartbeats, load and waiting pass quickly.
 
-import { changes, deletedEntries, news, sentence, written } from "./words.js";
+import { changes, deletedEntries, lastIndex, news, sentence, written } from "./words.js";
 
 // Time after which a message without an arrival counts as lost, in microseconds.
 const LOST_AFTER = 1e6;
-// Time for which the stage shows a lost message, in microseconds.
-const LOST_SHOWN = 300;
 // Maximum number of commits in half a second without load. If there are more, clients write all the time.
 const BUSY = 5;
 // Playback time to read an event, in milliseconds.
 const READ = 1100;
 // Playback time in which a message moves from sender to receiver, in milliseconds.
-const TRAVEL = 550;
+const TRAVEL = 700;
 // Assumed election timeout until a real one has been observed, in microseconds.
 const TIMEOUT = 1.5e6;
 
@@ -53,11 +51,12 @@ export class Timeline {
     this.unit = stream.unit || "step";
     // Time at which each moment is shown, in milliseconds since the start of playback.
     this.film = [0];
-    // Configurations in use. With more than one, the stage shows them.
-    this.members = new Set(Object.values(stream.initial).map((state) => state.members).filter(Boolean));
-    // Number of events before the first fault, or else the first request of a client. They only prepare the story.
-    const find = (isFirst) => stream.events.findIndex(isFirst) + 1;
-    const first = find((event) => event.mark === "fault") || find((event) => event.request);
+    // Typical time that a message takes, in the stream's unit.
+    const sent = new Map(stream.events.slice(0, 200).flatMap(({ at, sent = [] }) => sent.map(({ id }) => [id, at])));
+    const flights = stream.events.filter(({ delivered }) => sent.has(delivered)).map(({ at, delivered }) => at - sent.get(delivered));
+    this.latency = Math.max(800, flights.sort((one, other) => one - other)[flights.length >> 1] || 0);
+    // Number of events before the first fault or request of a client. They only prepare the story.
+    const first = stream.events.findIndex((event) => event.mark === "fault" || event.request) + 1;
     this.prelude = this.unit === "step" ? 0 : Math.max(0, first - 1);
     this.update(stream, 0);
   }
@@ -74,7 +73,7 @@ export class Timeline {
     const { initial, servers, in_flight: inFlight = [] } = this.stream;
     const kept = this.events?.slice(0, moment) || [];
     this.film.length = moment + 1;
-    this.events = [];
+    [this.events, this.deletions] = [[], []];
     this.states = [initial];
     // Highest index that any server knows to be committed, for each term, at each moment.
     this.committed = [committed({}, initial)];
@@ -82,6 +81,8 @@ export class Timeline {
     this.timers = new Map(servers.map((name) => [name, [{ at: 0 }]]));
     // Messages by their numbers, and requests by their clients.
     [this.messages, this.requests] = [new Map(), new Map()];
+    // Moment at which the last message that has arrived over a link was sent.
+    this.newestArrived = new Map();
     for (const message of inFlight) this.send(message, 0);
     return kept;
   }
@@ -92,12 +93,12 @@ export class Timeline {
       const moment = this.events.length;
       this.states.push({ ...this.states[moment - 1], ...this.withNamed(event.after) });
       this.committed.push(committed(this.committed[moment - 1], event.after));
-      if ((!event.mark || event.mark === "commit") && this.deletes(moment)) event.mark = "deletion";
-      for (const state of Object.values(event.after || {})) if (state.members) this.members.add(state.members);
+      this.addDeletion(event, moment);
       this.addTimer(event, moment);
       if (event.request) this.addRequest(event, moment);
       const arrived = this.messages.get(event.delivered);
       if (arrived) arrived.arrivals.push(moment);
+      if (arrived) this.newestArrived.set(`${arrived.from} ${arrived.to}`, arrived.sent);
       const lost = this.messages.get(event.dropped);
       if (lost) lost.dropped = moment;
       for (const message of event.sent || []) this.send(message, moment);
@@ -121,9 +122,9 @@ export class Timeline {
   }
 
   // Records that a client sends a request, or gets its answer. `from` and `to` are the moments of both.
-  addRequest({ request: { client, text, answer, is_done: isDone }, label, violation }, moment) {
-    const sent = this.requests.get(client) || { text, from: moment };
-    this.requests.set(client, answer ? { ...sent, to: moment, answer, isDone, label, violation } : sent);
+  addRequest({ request: { client, text, server, answer, is_done: isDone, took_us: took }, label, violation }, moment) {
+    const sent = this.requests.get(client) || { text, server, from: moment };
+    this.requests.set(client, answer ? { ...sent, to: moment, answer, isDone, took, label, violation } : sent);
   }
 
   // Records what an event means for the election timer: messages from the leader and granted votes restart it.
@@ -151,13 +152,13 @@ export class Timeline {
   // it fires. Without heartbeats, only the timers that fire are known.
   timer(name, moment) {
     const [list, now, state] = [this.timers.get(name), this.time(moment), this.states[moment][name]];
-    if (state.role === "leader" || state.status === "down") return null;
+    if (state.role === "leader" || state.status === "down" || state.voters?.includes(name) === false) return null;
     const next = list.findIndex((entry) => entry.at > now);
     if (list[next]?.fired) return list[next].fired;
     if (!this.hasHeartbeats) return null;
     const from = list[(next < 0 ? list.length : next) - 1].at;
-    const earlier = list.find((entry) => entry.fired)?.fired;
-    return { from, to: from + Math.max(TIMEOUT, earlier ? earlier.to - earlier.from : 0) };
+    const earlier = this.events.findLast(({ at, timeout }) => timeout && at <= now)?.timeout;
+    return { from, to: from + Math.max(TIMEOUT, earlier || 0, 1.1 * (list[next]?.at - from) || 0) };
   }
 
   send(message, moment) {
@@ -190,11 +191,41 @@ export class Timeline {
     return this.events[moment - 1];
   }
 
-  // Returns whether an event deleted log entries. A long log is not known in full, but such an event has its own kind.
-  deletes(moment) {
-    const { kind, server } = this.event(moment);
-    const [before, after] = [this.states[moment - 1][server], this.states[moment][server]];
-    return kind === "truncate" || Boolean(before && deletedEntries(before, after).length);
+  // Records the entries that an event deletes. They are struck out from the moment at which its message is sent.
+  addDeletion(event, moment) {
+    const before = this.states[moment - 1][event.server];
+    const entries = before ? deletedEntries(before, this.states[moment][event.server]) : [];
+    // A long log is not known in full, but such an event has its own kind.
+    if (!entries.length && event.kind !== "truncate") return;
+    if (!event.mark || event.mark === "commit") event.mark = "deletion";
+    const sent = this.unit === "us" && this.messages.get(event.delivered)?.sent;
+    // Stepping stops there.
+    if (sent) this.event(sent).isQuiet = false;
+    this.deletions.push({ server: event.server, entries, from: sent || moment - 1, at: moment });
+  }
+
+  // Returns the deletion that a server is about to make, or has made since the last request of a client.
+  deletion(name, moment) {
+    const last = this.deletions.findLast(({ server, from }) => server === name && from <= moment);
+    return last && ![...this.requests.values()].some(({ from }) => from > last.at && from <= moment) ? last : null;
+  }
+
+  // Returns names and states of the servers at a moment, without those that will start later for the first time.
+  serversAt(moment) {
+    const states = this.statesAt(moment);
+    return this.servers.map((name) => [name, states[name]]).filter(([name, state]) => state.status !== "down" || state !== this.states[0][name]);
+  }
+
+  // Returns names and states of the running servers that call themselves leader, the newest first.
+  leadersAt(moment) {
+    return this.serversAt(moment).filter(([, state]) => state.role === "leader" && state.status !== "down").sort(([, one], [, other]) => other.term - one.term);
+  }
+
+  // Returns the voters according to the most up-to-date of these servers.
+  votersAt(moment, names = this.servers) {
+    const states = names.map((name) => this.states[moment][name]).filter((state) => state.voters);
+    const lastTerm = (state) => state.log.at(-1)?.term ?? (state.snapshot ? state.term : 0);
+    return states.sort((one, other) => lastTerm(other) - lastTerm(one) || lastIndex(other) - lastIndex(one))[0]?.voters || [];
   }
 
   // Returns whether any server knows at this moment that a log entry is committed. It may have forgotten that since.
@@ -265,8 +296,9 @@ export class Timeline {
   reading(moment) {
     const event = this.event(moment);
     if (this.unit === "step") return event && (event.mark || (event.because || []).length) ? READ * 1.6 : READ;
+    if (this.deletions.some(({ from }) => from === moment)) return READ;
     if (this.isPassing(moment)) return 0;
-    if (!this.isKey(moment)) return READ / 16;
+    if (!this.isKey(moment)) return event.mark ? READ / 2 : READ / 16;
     return /client|refusal/.test(event.kind) ? READ * 0.6 : READ * 0.9;
   }
 
@@ -276,8 +308,8 @@ export class Timeline {
     if (this.unit === "step") return TRAVEL;
     const passed = this.time(moment) - this.time(moment - 1);
     // Heartbeats are shown briefly, and writes under load take no playback time.
-    const part = this.isQuiet(moment) ? 0.1 : this.isPassing(moment) ? 0 : 1;
-    const flight = Math.min(passed * 0.7, TRAVEL / 4) * part;
+    const part = this.isQuiet(moment) ? Math.min(0.3, this.latency / 1e4) : this.isPassing(moment) ? 0 : 1;
+    const flight = passed < this.latency || this.event(moment).delivered ? Math.min(passed / this.latency, 1) * TRAVEL * part : 0;
     return (passed / 1000 + flight) / this.haste(moment);
   }
 
@@ -297,25 +329,26 @@ export class Timeline {
       const next = message.arrivals.find((arrival) => arrival > moment) || message.dropped;
       if (next > moment) shown.push({ message, fate: "arrives", progress: this.progress(message.sent, moment, next) });
       else if (message.arrivals.length || message.dropped) continue;
-      else if (this.live && !this.isLost(message)) shown.push({ message, fate: "pending", progress: 0.4 });
+      else if (this.live && !this.isLost(message)) shown.push({ message, fate: "pending", progress: Math.min(0.5, (this.time(moment) - this.time(message.sent)) / this.latency) });
       else if (message.sent === moment) shown.push({ message, fate: "lost", progress: 0 });
-      else if (this.unit === "us" && this.time(moment) - this.time(message.sent) < LOST_SHOWN) shown.push({ message, fate: "lost", progress: (this.time(moment) - this.time(message.sent)) / LOST_SHOWN / 2 });
+      else if (this.unit === "us" && this.time(moment) - this.time(message.sent) < this.latency) shown.push({ message, fate: "lost", progress: (this.time(moment) - this.time(message.sent)) / this.latency / 2 });
     }
     return shown;
   }
 
-  // Returns whether a message without an arrival will never arrive: its link is cut, its receiver is down, or it was sent
-  // long ago.
+  // Returns whether a message without an arrival will never arrive: its link was cut or its receiver down since it was
+  // sent, a later one has arrived, or it was sent long ago.
   isLost({ from, to, sent }) {
-    const isCut = (fault) => (fault.cut || []).some((link) => link[0] === from && link[1] === to);
-    const receiver = this.states[sent][to];
-    return this.time(this.last) - this.time(sent) > LOST_AFTER || (receiver && receiver.status === "down") || this.faultsAt(sent).some(isCut);
+    const blocks = ({ kind, servers, cut = [] }) => (kind === "down" && servers.includes(to)) || cut.some((link) => link[0] === from && link[1] === to);
+    const isBlocked = this.faults.some((fault) => !(fault.to <= this.time(sent)) && blocks(fault));
+    const isOvertaken = this.newestArrived.get(`${from} ${to}`) > sent;
+    return isBlocked || isOvertaken || this.time(this.last) - this.time(sent) > LOST_AFTER || this.states[sent][to]?.status === "down";
   }
 
   // Returns whether a message belongs to a steady flow: heartbeats and their replies, or writes under load.
   isRoutine({ kind, is_heartbeat: isHeartbeat, arrivals, sent }) {
     if (this.unit === "step" || !/^Append/.test(kind)) return false;
-    return isHeartbeat || this.isBusy(this.time(sent)) || (arrivals.length > 0 && arrivals.every((arrival) => this.isQuiet(arrival)));
+    return isHeartbeat || (kind === "AppendReply" && !arrivals.length && this.isQuiet(sent)) || this.isBusy(this.time(sent)) || (arrivals.length > 0 && arrivals.every((arrival) => this.isQuiet(arrival)));
   }
 
   // Returns the states of all servers at a moment. Servers that a fault pauses have the status `paused`.

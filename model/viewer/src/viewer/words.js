@@ -1,24 +1,32 @@
 // Sentences about servers and their changes.
 
-const ROLES = { follower: "Follower", "pre-candidate": "Pre-candidate", candidate: "Candidate", leader: "Leader" };
+const ROLES = { follower: "Follower", "pre-candidate": "Pre-vote", candidate: "Candidate", leader: "Leader" };
 
 // Names of the marks on the slider.
 export const MARKS = { election: "leader elected", commit: "entry committed", deletion: "entry deleted", fault: "fault", violation: "violation" };
 
-export function roleName(state) {
-  if (state.status === "down") return "Down";
-  return state.status === "paused" ? "Paused" : ROLES[state.role];
+export function roleName(state, name) {
+  if (state.status) return state.status === "down" ? "Down" : "Paused";
+  if (state.learners?.includes(name)) return "Learner";
+  return state.role === "follower" && state.members && !state.voters?.includes(name) ? "No voter" : ROLES[state.role];
 }
+
+// Returns a number with its noun.
+export const counted = (count, noun) => `${count} ${noun}${count === 1 ? "" : "s"}`;
+
+// Returns the size of the smallest majority of these voters.
+export const quorum = (voters) => Math.floor(voters.length / 2) + 1;
 
 // Returns the number of votes that a candidate has, or the vote of any other server.
 export function voteText(state) {
-  if (state.votes) return `${state.votes.length} ${state.votes.length === 1 ? "vote" : "votes"}`;
-  return state.vote ? `vote ${state.vote}` : "no vote";
+  if (state.votes) return counted(state.votes.length, "vote");
+  return state.vote ? `voted ${state.vote}` : "no vote";
 }
 
-// Returns the voters of a server's configuration, after a title.
-export function votersText({ voters }, title = "voters ") {
-  return voters ? title + voters.join(" ") : "no configuration";
+// Returns the label of a log entry in the grid. The configuration `{n1 n2 | n3}` becomes `config` and `12+3`.
+export function cellText({ kind, value }) {
+  if (kind === "configuration") return `config\n${value.replace(/\bn(?=\d)|[{} ]/g, "").replace("|", "+")}`;
+  return kind === "no-op" ? kind : kind === "routine" ? value.replace(/-(of-)?(?=n\d+$)/, "\n") : value;
 }
 
 // Returns a time with its unit. `step` stands before the number of a step.
@@ -41,7 +49,7 @@ export function written({ kind, value }) {
 
 // Returns the content of a log entry as text that can follow its index and term, such as ` (x=1)`.
 export function contentText({ kind, value }) {
-  const texts = { "no-op": " (empty)", session: " (registers the client)", configuration: ` with the configuration ${value}`, routine: "" };
+  const texts = { "no-op": " (no-op)", session: " (registers the client)", configuration: ` with the configuration ${value}`, routine: "" };
   return texts[kind] ?? ` (${value})`;
 }
 
@@ -90,7 +98,8 @@ function roleChanges(name, before, after) {
   return phrases;
 }
 
-const holds = (log, entry) => log.some((other) => other.index === entry.index && other.term === entry.term && other.value === entry.value);
+// Returns whether a log contains an entry.
+export const holds = (log, entry) => log.some((other) => other.index === entry.index && other.term === entry.term && other.value === entry.value);
 
 // Returns the index of the last entry in a server's log.
 export const lastIndex = ({ log, snapshot }) => (log.length ? log[log.length - 1].index : snapshot || 0);
@@ -114,7 +123,7 @@ export function news(before, after) {
 function logChanges(before, after) {
   const phrases = [];
   const gone = deletedEntries(before, after);
-  const added = after.log.filter((entry) => !holds(before.log, entry));
+  const added = after.log.filter((entry) => !holds(before.log, entry) && (gone.length || !(entry.index < before.log[0]?.index)));
   if ((after.snapshot || 0) > (before.snapshot || 0)) phrases.push(`has a snapshot up to index ${after.snapshot}`);
   if (gone.length) phrases.push(`deletes ${entries(gone)}`);
   if (added.length) phrases.push(`appends ${entries(added)}`);
@@ -149,5 +158,5 @@ export function sentence(name, phrases) {
 export function describe(name, state) {
   if (state.fields) return `${name}: ${state.fields.join(", ")}`;
   const log = state.log.map((entry) => `${entry.index} of term ${entry.term}${entry.durable ? "" : ", not on disk"}`).join("; ");
-  return `${name}: ${roleName(state)}, term ${state.term}, ${voteText(state)}, ${log ? `log entries ${log}` : "empty log"}, committed up to ${state.commit}`;
+  return `${name}: ${roleName(state, name)}, term ${state.term}, ${voteText(state)}, ${log ? `log entries ${log}` : "empty log"}, committed up to ${state.commit}`;
 }

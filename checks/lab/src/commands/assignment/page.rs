@@ -1,4 +1,4 @@
-//! The page of an assignment, as a function of the reports of its runs.
+//! The page of the complete example, as a function of the reports of its runs.
 
 use std::collections::BTreeMap;
 use std::iter::once;
@@ -191,8 +191,7 @@ pub fn page(systems: &BTreeMap<BackendKind, Runs>) -> String {
     let intro = [
         "Each part demonstrates a behaviour of Raft, names the guarantee behind it, and shows the evidence of a run. Open \
          a story to see every step with its reason.",
-        "To check this page, repeat its simulated runs: `raftlab assignment DIR --check`. On real systems, every run is \
-         different.",
+        "This is the complete example. For a hand-in of your own, solve the tasks in the web lab: `raftlab serve`.",
     ];
     overview::page("How Raft keeps its promises", &intro.map(String::from), &parts)
 }

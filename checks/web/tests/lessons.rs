@@ -1,0 +1,86 @@
+//! The lessons of the course, and the goals of tasks. The browser tests of `raftlab` solve every task.
+
+use raftlab_runner::Verdict;
+use raftlab_viewer::stream::ServerState;
+use raftlab_web::lesson::{COURSE, Lesson, SlideKind};
+
+use crate::play;
+
+#[test]
+fn every_lesson_meets_its_expectations_and_does_not_solve_its_own_task() {
+    for (name, _) in COURSE {
+        let lesson = Lesson::open(name).expect(name);
+        let kinds = lesson.slides.iter().map(|slide| slide.kind).filter(|kind| *kind != SlideKind::Say);
+        assert!(
+            kinds.eq([SlideKind::Ask, SlideKind::Conclude, SlideKind::Task]) && !lesson.guarantees.is_empty(),
+            "{name}"
+        );
+        for slide in &lesson.slides {
+            let verdict = play(&slide.scenario).stream.verdict.map(|badge| badge.name);
+            let expected = slide.scenario.contains("violates").then_some(Verdict::ViolatedAsExpected);
+            assert_eq!(verdict, expected, "{name}: {}", slide.text);
+        }
+        let task = &lesson.slides.last().expect("a task").scenario;
+        for idle in ["wait 9s", "get y\nwait 9s", "put y 1\nwait 9s"] {
+            assert!(
+                lesson.reached(&play(&format!("{task}\n{idle}"))).len() < lesson.goals.len(),
+                "{name}: {idle}"
+            );
+        }
+    }
+}
+
+#[test]
+fn figure_8_has_the_logs_of_the_paper() {
+    let slides = Lesson::open("figure-8").expect("a lesson").slides;
+    let terms = |state: ServerState| state.log.iter().map(|entry| entry.term.to_string()).collect::<String>();
+    for (part, logs) in [
+        ("(a)", "11 11 1 1 1"),
+        ("(b)", "11 11 1 1 12"),
+        ("(c)", "113 11 11 1 12"),
+        ("(d)", "124 124 124 124 124"),
+        ("(e)", "113 113 113 1 12"),
+    ] {
+        let mut stream =
+            play(&slides.iter().find(|slide| slide.text.starts_with(part)).expect(part).scenario).stream;
+        stream.initial.extend(stream.events.into_iter().flat_map(|event| event.after));
+        assert_eq!(stream.initial.into_values().map(terms).collect::<Vec<_>>().join(" "), logs, "{part}");
+    }
+}
+
+#[test]
+fn the_latencies_of_reads_are_those_in_the_captions() {
+    let lesson = Lesson::open("reads").expect("a lesson");
+    let events = play(&lesson.slides.last().expect("a task").scenario).stream.events;
+    let reads =
+        events.into_iter().filter_map(|event| event.request).filter(|read| read.is_done && !read.is_write);
+    assert_eq!(reads.map(|read| read.took_us / 1000).collect::<Vec<_>>(), [45, 40, 20]);
+}
+
+/// A long session leaves out its early heartbeats.
+#[test]
+fn a_goal_stays_reached_however_long_the_session_gets() {
+    let lesson = Lesson::open("commit-index").expect("a lesson");
+    let text =
+        "up 5\nmove-leader n1\nkill n3\nkill n4\nkill n5\nput x 1 to n1\nwait 100ms\nstart n3\nwait 1s\n";
+    let reached = lesson.reached(&play(text));
+    assert_eq!(reached.len(), 2);
+    assert_eq!(lesson.reached(&play(&format!("{text}wait 60s"))), reached);
+}
+
+#[test]
+fn a_mistake_in_a_lesson_is_refused_with_its_line() {
+    for rest in [
+        "say",
+        "sya hello",
+        "right Yes",
+        "ask Why?",
+        "goal a read is stale",
+        "task Do it.",
+        "rewind",
+        "mark\nkil n1\nrewind",
+    ] {
+        let line = Lesson::open(&format!("say Hello.\nup 3\n{rest}")).expect_err(rest).line;
+        assert_eq!(line, Some(3 + usize::from(rest.contains('\n'))), "{rest}");
+    }
+}

@@ -1,0 +1,24 @@
+//! Threads and the clock. WebAssembly in a browser has neither: there, a search runs on the caller's thread, and never
+//! times out.
+
+#[cfg(not(target_family = "wasm"))]
+pub(crate) use std::time::Instant;
+
+/// True if threads can be started.
+pub(crate) const HAS_THREADS: bool = cfg!(not(target_family = "wasm"));
+
+/// A time on a clock that stands still.
+#[cfg(target_family = "wasm")]
+#[derive(Clone, Copy)]
+pub(crate) struct Instant;
+
+#[cfg(target_family = "wasm")]
+impl Instant {
+    pub fn now() -> Instant {
+        Instant
+    }
+
+    pub fn elapsed(self) -> std::time::Duration {
+        std::time::Duration::ZERO
+    }
+}

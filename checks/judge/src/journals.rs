@@ -72,6 +72,7 @@ pub enum Journals {
 
 /// Facts about a run that its journals do not contain.
 #[derive(Clone, Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct Options {
     /// Server processes that were killed: their journals have no end record.
     pub killed: BTreeSet<IncarnationId>,

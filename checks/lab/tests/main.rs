@@ -12,7 +12,6 @@ mod serve;
 mod share;
 mod shown;
 mod simulated;
-mod verdicts;
 #[path = "../../../impl/units/tests/wording/mod.rs"]
 mod wording;
 

@@ -65,6 +65,8 @@ fn every_scenario_meets_its_expectations_and_repeats_its_evidence() {
         let mut report = Report::new(run.record, &run.journals);
         let verdict = report.verdict.verdict.line(&report.verdict.summary(), report.verdict.verdict.exit());
         assert_eq!(report.verdict.verdict.exit(), 0, "{name}: {verdict}");
+        let shows_violation = report.stream().events.iter().any(|event| event.violation.is_some());
+        assert_eq!(shows_violation, report.verdict.verdict != Verdict::Verified, "the page of {name}");
         if name != WITH_ALL_PROPERTIES {
             let holds = |result: &CheckResult| {
                 matches!(result.check, Check::Property(_)) && result.verdict == Verdict::Verified

@@ -14,11 +14,12 @@ pub enum Line {
     Guarantee,
     Task,
     Goal,
+    Also,
     Hint,
 }
 
 /// Kind, usage and help text of each line.
-pub const LINES: [(Line, &str, &str); 11] = [
+pub const LINES: [(Line, &str, &str); 12] = [
     (Line::Say, "say TEXT", "shows a caption, plays the commands below it, and waits for the learner"),
     (Line::Ask, "ask QUESTION", "stops, and asks what will happen"),
     (Line::Right, "right ANSWER | REASON", "the right answer to the question above"),
@@ -28,11 +29,8 @@ pub const LINES: [(Line, &str, &str); 11] = [
     (Line::Conclude, "conclude TEXT", "the lesson in one sentence"),
     (Line::Guarantee, "guarantee NAME, NAME", "the guarantees behind the conclusion"),
     (Line::Task, "task TEXT", "hands the cluster over to the learner"),
-    (
-        Line::Goal,
-        "goal FACT, FACT",
-        "facts that must be true at one moment, not before those of the goal above",
-    ),
+    (Line::Goal, "goal FACT, FACT", "facts that must be true at one moment, after the goals above"),
+    (Line::Also, "also FACT, FACT", "a goal that may be reached before or after the one above"),
     (Line::Hint, "hint TEXT", "help with the task, shown on demand"),
 ];
 

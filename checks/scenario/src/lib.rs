@@ -104,7 +104,7 @@ impl Scenario {
                     (lesson::Line::Mark, _) => marked = Some(steps.len()),
                     (lesson::Line::Rewind, Some(count)) => steps.truncate(count),
                     (lesson::Line::Rewind, None) => {
-                        mistakes.push((line, Mistake::new(1, "`rewind` needs a `mark` above it")))
+                        mistakes.push((line, Mistake::new(1, "`rewind` needs a `mark` above it")));
                     }
                     _ => {}
                 }

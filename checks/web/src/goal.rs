@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use raftlab_runner::simulated::spec;
 use raftlab_scenario::Command;
 use raftlab_units::format::float;
 use raftlab_units::suggest::unknown;
@@ -20,6 +21,8 @@ use crate::session::Session;
 pub struct Goal {
     /// Facts as the lesson writes them.
     pub text: String,
+    /// Place in the order of goals, from 1. Goals with the same rank can be reached in any order.
+    pub rank: usize,
     #[serde(skip)]
     facts: Vec<Fact>,
     /// Flags that the servers must have, each with its value.
@@ -28,7 +31,7 @@ pub struct Goal {
 }
 
 /// The moment at which a goal was reached.
-#[derive(Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Reached {
     /// Time in microseconds.
     pub at: u64,
@@ -122,11 +125,14 @@ const FACTS: &[(&str, Fact)] = &[
     }),
     ("a server is down", |now| now.down().map(|name| format!("{name} is down"))),
     ("no server is down", |now| now.down().is_none().then(String::new)),
+    ("only disks are faulty", |now| now.faults().all(|fault| fault.kind == "disk").then(String::new)),
     ("no link is cut", |now| now.faults().all(|fault| fault.cut.is_empty()).then(String::new)),
-    ("the old leader's disk is slow", |now| {
-        let (name, _) =
-            now.before.iter().find(|(name, state)| state.role == Role::Leader && now.is_slow(name))?;
-        Some(format!("{name} has a slow disk"))
+    ("a follower times out while the leader waits for its disk", |now| {
+        let (name, _) = now.before.iter().find(|(name, state)| {
+            state.role == Role::Leader && now.is_slow(name) && state.log.iter().any(|entry| !entry.durable)
+        })?;
+        let (follower, ..) = now.actor().filter(|_| now.event.timeout.is_some())?;
+        Some(format!("{follower} times out while {name} waits for its disk"))
     }),
     ("all disks are slow", |now| {
         now.running().all(|(name, _)| now.is_slow(name)).then(|| "slow disks".into())
@@ -141,13 +147,13 @@ pub fn facts() -> impl Iterator<Item = &'static str> + Clone {
 
 impl Goal {
     /// Parses facts between commas. `with read-mode lease` is true while the servers have that flag.
-    pub(crate) fn parse(text: &str) -> Result<Goal, String> {
-        let mut goal = Goal { text: text.into(), facts: Vec::new(), flags: Vec::new() };
+    pub(crate) fn parse(text: &str, rank: usize) -> Result<Goal, String> {
+        let mut goal = Goal { text: text.into(), rank, facts: Vec::new(), flags: Vec::new() };
         for part in text.split(',').map(str::trim) {
             if let ["with", flag, value] = part.split(' ').collect::<Vec<_>>()[..] {
-                crate::session::parse(&format!("up 1 --{flag} {value}"))
-                    .map_err(|_| format!("`{flag}` is not a flag of `up`"))?;
-                goal.flags.push([format!("--{flag}"), value.into()]);
+                let flag = [format!("--{flag}"), value.into()];
+                spec::settings(&flag).map_err(|failure| failure.message)?;
+                goal.flags.push(flag);
                 continue;
             }
             let known = FACTS.iter().find(|(name, _)| *name == part);
@@ -167,15 +173,19 @@ impl Goal {
     }
 }
 
-/// Returns the first goals, as far as a session reaches one after the other from the time `from_us` on.
-pub(crate) fn reached(goals: &[Goal], session: &Session, from_us: u64) -> Vec<Reached> {
-    let (mut before, mut commit, mut reached) = (States::from_iter(&session.stream.initial), 0, Vec::new());
+/// Returns for each goal when a session reaches it from the time `from_us` on, after all goals of lower ranks.
+pub(crate) fn reached(goals: &[Goal], session: &Session, from_us: u64) -> Vec<Option<Reached>> {
+    let (mut before, mut commit, mut reached) =
+        (States::from_iter(&session.stream.initial), 0, vec![None; goals.len()]);
     for event in &session.stream.events {
-        let Some(goal) = goals.get(reached.len()) else { break };
+        let Some(first) = reached.iter().position(Option::is_none) else { break };
         let after = before.clone().into_iter().chain(&event.after).collect();
-        if event.at >= from_us {
-            let evidence = goal.evidence(&Moment { session, event, before: &before, after: &after, commit });
-            reached.extend(evidence.map(|evidence| Reached { at: event.at, evidence }));
+        for (goal, reached) in goals.iter().zip(&mut reached) {
+            if event.at >= from_us && reached.is_none() && goal.rank == goals[first].rank {
+                let evidence =
+                    goal.evidence(&Moment { session, event, before: &before, after: &after, commit });
+                *reached = evidence.map(|evidence| Reached { at: event.at, evidence });
+            }
         }
         commit = event.after.values().map(|state| state.commit).fold(commit, u64::max);
         before = after;
@@ -238,7 +248,8 @@ impl Moment<'_> {
             let (Command::Up { flags, .. } | Command::Restart { flags }) = &line.step.command else {
                 return None;
             };
-            flags.iter().flat_map(|flag| flag.split('=')).skip_while(|word| *word != name).nth(1)
+            let words: Vec<_> = flags.iter().flat_map(|flag| flag.split('=')).collect();
+            words.windows(2).rfind(|pair| pair[0] == name).map(|pair| pair[1])
         })
     }
 

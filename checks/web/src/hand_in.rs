@@ -41,8 +41,8 @@ pub struct Repeated {
     pub lesson: Lesson,
     /// Number of servers at the start.
     pub servers: u64,
-    /// Goals that the session reaches.
-    pub reached: Vec<Reached>,
+    /// Result for each goal.
+    pub reached: Vec<Option<Reached>>,
 }
 
 impl Solution {
@@ -64,17 +64,15 @@ impl Solution {
 impl Repeated {
     /// Returns whether all goals are reached.
     pub fn is_solved(&self) -> bool {
-        self.reached.len() == self.lesson.goals.len()
+        self.reached.iter().all(Option::is_some)
     }
 
-    /// Returns a line for each goal that is reached, and one for the first that is not.
+    /// Returns a line for each goal.
     pub fn evidence(&self) -> impl Iterator<Item = String> {
-        let missing =
-            self.lesson.goals.get(self.reached.len()).map(|goal| format!("not shown: {}", goal.text));
-        self.reached
-            .iter()
-            .map(|Reached { at, evidence }| format!("{:.1} s: {evidence}", float(*at) / 1e6))
-            .chain(missing)
+        self.reached.iter().zip(&self.lesson.goals).map(|(reached, goal)| match reached {
+            Some(Reached { at, evidence }) => format!("{:.1} s: {evidence}", float(*at) / 1e6),
+            None => format!("not shown: {}", goal.text),
+        })
     }
 }
 

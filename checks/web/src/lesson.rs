@@ -1,5 +1,6 @@
 //! Lessons: scenarios with captions, a question and a task. [`raftlab_scenario::lesson`] lists their lines.
 
+use raftlab_runner::simulated::spec;
 use raftlab_scenario::lesson::Line;
 use raftlab_scenario::{Command, Scenario};
 use serde::Serialize;
@@ -136,9 +137,14 @@ impl Lesson {
             _ if text.is_empty() => return Err("the text after this word is missing".into()),
             _ if is_full => return Err(format!("a lesson has fewer than {SLIDES_MAX} captions: split it")),
             (Line::Guarantee, _) => self.guarantees.extend(text.split(',').map(|name| name.trim().into())),
-            (Line::Goal, Some(SlideKind::Task)) => self.goals.push(Goal::parse(text)?),
+            (Line::Goal | Line::Also, Some(SlideKind::Task)) => {
+                let rank = self.goals.last().map_or(1, |last| last.rank + usize::from(kind == Line::Goal));
+                self.goals.push(Goal::parse(text, rank)?);
+            }
             (Line::Hint, Some(SlideKind::Task)) => self.hint = text.into(),
-            (Line::Goal | Line::Hint, _) => return Err("this line belongs below a `task`".into()),
+            (Line::Goal | Line::Also | Line::Hint, _) => {
+                return Err("this line belongs below a `task`".into());
+            }
             (_, Some(SlideKind::Task)) => {
                 return Err("the task ends a lesson: move this line above it".into());
             }
@@ -179,19 +185,38 @@ impl Lesson {
         Ok(())
     }
 
-    /// Returns the goals that a session reaches, in order. Only the learner's part counts: it starts with the first
-    /// action after the commands that the session has in common with the lesson.
-    pub fn reached(&self, session: &Session) -> Vec<Reached> {
-        let task = self.slides.last().and_then(|task| Scenario::parse("task", &task.scenario).ok());
+    /// Returns for each goal when the learner's part of a session reaches it.
+    pub fn reached(&self, session: &Session) -> Vec<Option<Reached>> {
+        goal::reached(&self.goals, session, self.first_action_us(session).unwrap_or(u64::MAX))
+    }
+
+    /// Returns the time of the first action in a session that is not the lesson's own. `None` if there is none, or if the
+    /// session disables another rule than the lesson does.
+    fn first_action_us(&self, session: &Session) -> Option<u64> {
+        let task = Scenario::parse("task", &self.slides.last()?.scenario).ok()?;
+        let Command::Up { flags, .. } = &session.lines.first()?.step.command else { return None };
+        if spec::weakening(flags) != spec::weakening(&task.founding().1) {
+            return None;
+        }
         let is_action = |command: &&Command| {
             !matches!(command, Command::Up { .. } | Command::Seed(_) | Command::Wait(_) | Command::Expect(_))
         };
-        let given = task.map_or(Vec::new(), |task| task.steps);
-        let common = session.lines.iter().zip(&given).take_while(|(played, given)| {
-            // The page turns expectations into waits.
-            played.step.command == given.command || matches!(given.command, Command::Expect(_))
-        });
-        let first = session.lines[common.count()..].iter().find(|played| is_action(&&played.step.command));
-        first.map_or(Vec::new(), |first| goal::reached(&self.goals, session, first.span.from_us))
+        let given = task.steps.iter().map(|step| &step.command);
+        let played = session.lines.iter().map(|line| &line.step.command);
+        let mut scripted = given.clone().filter(is_action).count();
+        if !played.clone().filter(is_action).take(scripted).eq(given.clone().filter(is_action)) {
+            // The learner has acted in the past, or on a new cluster. The page turns expectations into waits.
+            let common = played
+                .zip(given)
+                .skip(1)
+                .take_while(|(played, given)| played == given || matches!(given, Command::Expect(_)));
+            scripted = common.filter(|(_, given)| is_action(given)).count();
+        }
+        session
+            .lines
+            .iter()
+            .filter(|line| is_action(&&line.step.command))
+            .nth(scripted)
+            .map(|first| first.span.from_us)
     }
 }

@@ -45,8 +45,8 @@ pub struct Session {
     pub end: u64,
     /// Time from which the events include every step, even heartbeats. If it changes, earlier events change too.
     pub all_events_from: u64,
-    /// Goals that are reached, if the session is an attempt at a task.
-    pub reached: Vec<crate::goal::Reached>,
+    /// Result for each goal, if the session is an attempt at a task.
+    pub reached: Vec<Option<crate::goal::Reached>>,
 }
 
 /// A line of a scenario, and when it was carried out.

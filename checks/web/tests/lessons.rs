@@ -21,15 +21,20 @@ fn every_lesson_meets_its_expectations_and_does_not_solve_its_own_task() {
             assert_eq!(verdict, expected, "{name}: {}", slide.text);
         }
         let task = &lesson.slides.last().expect("a task").scenario;
-        for idle in ["wait 9s", "get y\nwait 9s", "put y 1\nwait 9s"] {
+        for (from, to) in [("--pre-vote", "--without persist-vote --pre-vote"), ("wait 100ms", "wait 101ms")]
+        {
             assert!(
-                lesson.reached(&play(&format!("{task}\n{idle}"))).len() < lesson.goals.len(),
-                "{name}: {idle}"
+                lesson.reached(&play(&task.replacen(from, to, 1))).iter().all(Option::is_none),
+                "{name}: {to}"
             );
+        }
+        for idle in ["wait 9s", "get y\nwait 9s", "put y 1\nwait 9s"] {
+            assert!(lesson.reached(&play(&format!("{task}\n{idle}"))).contains(&None), "{name}: {idle}");
         }
     }
 }
 
+/// But for the no-op at n2 in (c): n1 learns that n2 has index 2 only from its answer to index 3.
 #[test]
 fn figure_8_has_the_logs_of_the_paper() {
     let slides = Lesson::open("figure-8").expect("a lesson").slides;
@@ -37,7 +42,7 @@ fn figure_8_has_the_logs_of_the_paper() {
     for (part, logs) in [
         ("(a)", "11 11 1 1 1"),
         ("(b)", "11 11 1 1 12"),
-        ("(c)", "113 11 11 1 12"),
+        ("(c)", "113 113 11 1 12"),
         ("(d)", "124 124 124 124 124"),
         ("(e)", "113 113 113 1 12"),
     ] {
@@ -64,7 +69,7 @@ fn a_goal_stays_reached_however_long_the_session_gets() {
     let text =
         "up 5\nmove-leader n1\nkill n3\nkill n4\nkill n5\nput x 1 to n1\nwait 100ms\nstart n3\nwait 1s\n";
     let reached = lesson.reached(&play(text));
-    assert_eq!(reached.len(), 2);
+    assert!(!reached.contains(&None));
     assert_eq!(lesson.reached(&play(&format!("{text}wait 60s"))), reached);
 }
 
@@ -83,4 +88,30 @@ fn a_mistake_in_a_lesson_is_refused_with_its_line() {
         let line = Lesson::open(&format!("say Hello.\nup 3\n{rest}")).expect_err(rest).line;
         assert_eq!(line, Some(3 + usize::from(rest.contains('\n'))), "{rest}");
     }
+}
+
+#[test]
+fn without_its_rule_figure_8_loses_a_committed_command() {
+    let slides = Lesson::open("figure-8").expect("a lesson").slides;
+    let commit = |flags| {
+        let events = play(&slides[3].scenario.replacen("up 5", flags, 1)).stream.events;
+        events.iter().filter_map(|event| Some(event.after.get("n1")?.commit)).max()
+    };
+    assert_eq!((commit("up 5"), commit("up 5 --without commit-own-term")), (Some(1), Some(2)));
+}
+
+#[test]
+fn goals_have_an_order_unless_the_lesson_says_also() {
+    let is_solved = |word, flags| {
+        let lesson =
+            Lesson::open(&format!("up 3\ntask Do it.\ngoal a read is answered\n{word} a write is confirmed"));
+        !lesson
+            .expect(word)
+            .reached(&play(&format!("up 3 {flags}\nput x 1\nwait 1s\nget x\nwait 1s")))
+            .contains(&None)
+    };
+    assert_eq!(
+        [is_solved("goal", ""), is_solved("also", ""), is_solved("also", "--without persist-vote")],
+        [false, true, false]
+    );
 }

@@ -38,6 +38,9 @@ const NAMED_MAX: usize = 100;
 /// Prefixes of the keys that load generators write. These writes are too many to show one by one.
 const GENERATED: [&[u8]; 2] = [b"load/", b"measure/"];
 
+/// A message's id, its fingerprint, and the time at which it was sent.
+type Sent = (u64, u64, u64);
+
 /// The events of a run, ordered by real time.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Events {
@@ -51,8 +54,8 @@ pub struct Events {
     pub all_from: Option<u64>,
     /// True if only heartbeats and their replies are left out while `is_brief`.
     pub keeps_changes: bool,
-    /// Messages on their way, by sender and receiver: their ids, their fingerprints, and when they were sent.
-    in_flight: BTreeMap<(NodeId, NodeId), VecDeque<(u64, u64, u64)>>,
+    /// Messages on their way, by sender and receiver.
+    in_flight: BTreeMap<(NodeId, NodeId), VecDeque<Sent>>,
     /// Time of the last step.
     now: u64,
     /// Periods in which a link loses all messages.

@@ -149,7 +149,9 @@ fn check(file: &Path, console: &Console) -> Result<u8, Failure> {
         console.print(&fit(&format!("· Not shown: {}\n", missing.join(", "))));
     }
     let shown = format!(
-        "the sessions show {} of the course's {} behaviours",
+        "{} of {} sessions hold; {} of the course's {} tasks",
+        solutions.len() - failed,
+        solutions.len(),
         COURSE.len() - missing.len(),
         COURSE.len()
     );

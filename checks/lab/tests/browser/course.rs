@@ -24,7 +24,7 @@ const ATTEMPTS: [(&str, &str); COURSE.len()] = [
     ("Add a server, Follower > Remove, Write", "Add a server, Learner > Promote, Follower > Remove, Write"),
     ("Leader > Slow disk, Leader > Isolate", "Leader > Very slow disk, Write"),
     ("Heal all, Write", "Election timeout = 5 s, Write, n1 > Move to a fast disk, n2 > Move to a fast disk, \
-      n3 > Move to a fast disk, Play (space), Play (space), Write"),
+      n3 > Move to a fast disk, Write"),
     ("Follower > Crash, Write, Write, Write, Down > Start again", "Follower > Crash, Add a server, Write, Write, Down > Start again"),
     ("Follower > Isolate, Heal all", "Pre-vote = off, Follower > Isolate, Heal all"),
     ("Read, Read mode = log, Read", "n1 > Slow disk, n2 > Slow disk, n3 > Slow disk, Read, Read mode = log, Read"),
@@ -49,9 +49,6 @@ fn attempt(page: &Page, clicks: &str) {
             }
         }
         page.until("document.body.ariaBusy === 'false'");
-        if action == "Play (space)" {
-            page.until(IS_PAUSED);
-        }
         page.press(END);
     }
     page.click("Check");
@@ -217,5 +214,25 @@ fn a_teacher_shares_a_lesson_and_a_session_survives_damaged_links() {
         page.evaluate("location.reload()");
         page.click("Check");
         page.see("Solved.");
+    });
+}
+
+#[test]
+fn a_refused_change_is_explained_and_a_new_partition_replaces_the_old_one() {
+    at_width(1280, &Lab::file(), |_, page| {
+        page.link(&json!({ "lesson": "minority", "slide": 7 }));
+        page.see("Your turn");
+        attempt(page, "Partition > Split the network");
+        page.click("Partition");
+        for (server, group) in [(1, "A"), (2, "B"), (3, "B"), (4, "A"), (5, "B")] {
+            page.choose(&format!("Group of n{server}"), group);
+        }
+        attempt(page, "Split the network");
+        page.see("n2 n3 n5: 3 of 5, has quorum 3");
+        page.link(&json!({ "scenario": "up 3 --check-quorum false\nmove-leader n1\nisolate n1\npropose remove n2\nwait 200ms", "at": 9_000_000 }));
+        page.see("A simulated cluster");
+        page.click("n3");
+        page.click("Remove");
+        page.see("try again");
     });
 }

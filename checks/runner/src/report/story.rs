@@ -197,10 +197,17 @@ fn event(at: u64, kind: Kind, server: Option<String>, label: String) -> Event {
 fn change_event(report: &Report, index: usize, change: &Change) -> Event {
     let kind = if change.is_down() { Kind::Crash } else { Kind::Fault };
     let consequence = followed(&report.record, &report.analysis, index);
+    let label = match change.fault() {
+        Some(Fault::Partition { .. }) => format!("the network splits: {change}"),
+        Some(Fault::Isolate(server)) => format!("{server} is cut off from all other servers"),
+        Some(Fault::Timeout(server)) => format!("the election timer of {server} is made to fire now"),
+        Some(Fault::Heal) => "all links, disks and clocks work again".into(),
+        _ => change.to_string(),
+    };
     Event {
         because: Some(consequence).filter(|text| !text.is_empty()).into_iter().collect(),
         mark: change.fault_kind().map(|_| Mark::Fault),
-        ..event(change.at_us, kind, change.server.map(|server| server.to_string()), change.to_string())
+        ..event(change.at_us, kind, change.server.map(|server| server.to_string()), label)
     }
 }
 

@@ -109,7 +109,13 @@ impl Report {
         let row = |server: &String, (when, events): &(&str, Vec<&Event>)| {
             let state = events.iter().rev().find_map(|event| event.after.get(server))?;
             let entry = |entry: &LogEntry| format!("{}@{} {}", entry.index, entry.term, entry.value);
-            let log = state.log.iter().map(entry).collect::<Vec<_>>().join(", ");
+            // The newest five entries, and the first that is not committed.
+            let older = state.log.len().saturating_sub(5);
+            let shown =
+                state.log.iter().enumerate().filter(|(at, entry)| {
+                    *at >= older || (state.commit > 0 && entry.index == state.commit + 1)
+                });
+            let log = shown.map(|(_, shown)| entry(shown)).collect::<Vec<_>>().join(", ");
             let at = self.record.seconds(events.last()?.at);
             Some(format!("{server} {when:6} {at:8.3} s  {log}; commitIndex {}", state.commit))
         };

@@ -9,7 +9,7 @@ import { DEMO, address, drawHome } from "./home.js";
 import { drawGoals, drawSlide, judge, openHandIn, saveHandIn } from "./lesson.js";
 import { boxOf, linkChoices, messageChoices, openMenu, partitionForm, serverChoices, settingsForm } from "./menus.js";
 import { complain, download, drawSyntax, find, openPanel, openRules, say, selectLine, tool } from "./panels.js";
-import { clientLine, disabledRule, extended, isKind, newCluster, upTo, withoutRule } from "./scenario.js";
+import { clientLine, disabledRule, extended, flagAt, isKind, newCluster, upTo, withoutRule } from "./scenario.js";
 
 const secondsText = (us) => timeText(us, "us");
 // Simulated time in microseconds: during playback, the scenario is extended by `STRETCH` at a time. Outside of lessons,
@@ -37,6 +37,9 @@ let opening = null;
 let acting = Promise.resolve();
 
 const [tools, editor] = [find("#tools"), find("#text textarea")];
+// Edited texts that have not been run yet, by lesson.
+const drafts = new Map();
+editor.oninput = () => drafts.set(lesson?.source, editor.value);
 
 // Does something to the session as soon as earlier actions are done, so that it applies to their result.
 function inTurn(action) {
@@ -77,7 +80,7 @@ async function open() {
     if (error.name === "AbortError") return;
     history.replaceState(null, "", shownAddress || "#");
     if (!viewer) await openHome();
-    say(`This link cannot be opened. ${error.message}`);
+    say(`This link cannot be opened. ${error.message.replace(/(?<=^.{280}).+/s, " …")}`);
   }
 }
 
@@ -158,8 +161,8 @@ function show(next, known = null) {
   if (isSame) viewer.update(next.stream, isKept ? known : 0);
   else view(next.stream, { live: true, onMore: more, onResume, tools, onServerClick, onLinkClick, onMessageClick });
   find("[data-do=undo]").disabled = !history.state?.depth;
-  // A draft in the text box stays until it is run.
-  if (editor.value === editor.defaultValue) editor.value = editor.defaultValue = isScripted() ? lesson.text : run.text;
+  editor.defaultValue = isScripted() ? lesson.text : run.text;
+  editor.value = drafts.get(lesson?.source) ?? editor.defaultValue;
   const rule = !isScripted() && disabledRule(next.text);
   strip(rule && [
     html("p", {}, html("b", {}, "Disabled: "), ruleNamed(rule)?.statement || rule, html("b", {}, " Your goal: "), ruleNamed(rule)?.consequence),
@@ -242,7 +245,11 @@ function onResume() {
 
 // Returns the scenario with a line at the time that the stage shows. Everything after that time is replaced. A wrong clock
 // matters only together with a second fault, so a lesson waits for that.
-const withLine = (line) => `${upTo(run, nextTime()).text}\n${line}\nwait ${lesson && line.startsWith("skew") ? "1us" : "4s"}\n`;
+function withLine(line) {
+  // With a longer election timeout, an election must still fit in.
+  const isPatient = /^[2-9]s$/.test(flagAt(run, now(), "election-timeout"));
+  return `${upTo(run, nextTime()).text}\n${line}\nwait ${lesson && line.startsWith("skew") ? "1us" : isPatient ? "12s" : "4s"}\n`;
+}
 
 // Starts to simulate a line whose button is about to be clicked. Each click plays the whole session again, which takes
 // about as long as a button is down.
@@ -262,6 +269,8 @@ async function act(line, plays = flows()) {
   await change(withLine(line), time, { isAdded: true, plays });
   if (run === before) return;
   if (isPast) say(`What came after ${secondsText(time)} is replaced.`, tool("Undo", () => history.back()));
+  const refusal = run.stream.events.find(({ at, kind }) => kind === "refusal" && at >= time);
+  if (refusal) say(`${refusal.label}, because ${plainText((refusal.because || []).join(" "))}. Let the cluster settle, and try again.`);
   find("#response")?.replaceChildren(lesson.slide.kind === "task" ? "" : "You have changed the story. “Next” returns to the lesson.");
 }
 
@@ -288,12 +297,13 @@ async function edit() {
   const isLesson = /^\s*(say|ask|conclude|task)\b/m.test(text);
   try {
     if (isLesson) await call("lesson", { lesson: text });
-    await patiently(text);
+    const { stream: { verdict }, lines } = await patiently(text);
+    if (isLesson && verdict?.name === "UNEXPECTED") throw Object.assign(new Error(verdict.text), { line: lines.at(-1).line });
   } catch (error) {
     if (error.line) selectLine(error.line);
     throw error;
   }
-  editor.defaultValue = text;
+  drafts.delete(lesson?.source);
   push(isLesson ? { lesson: text, slide: 1 } : sessionParts(text));
   await open();
 }
@@ -358,7 +368,7 @@ function drawMoment(moment, event) {
   if (violated && event !== violated) line.append(" ", tool("Show", () => viewer.seek(viewer.momentAt(violated.at))));
   clearTimeout(remembering);
   if (!run) return;
-  if (lesson) drawGoals(lesson, run.reached, now());
+  if (lesson) drawGoals(lesson, run, now());
   find("[data-do=heal]").disabled = !repairs().length;
   if (!viewer.isPlaying) remembering = setTimeout(remember, 300);
 }
@@ -508,7 +518,7 @@ const LINES = {
   add: () => `propose add n${Math.max(...Object.keys(viewer.state).map((name) => name.slice(1))) + 1}`,
 };
 const TOOLS = {
-  partition: (event) => menu(event, "Partition into groups", () => partitionForm(Object.keys(viewer.state), viewer.leaders[0])),
+  partition: (event) => menu(event, "Partition into groups", () => partitionForm(Object.keys(viewer.state), viewer.leaders[0], viewer.faults)),
   settings: (event) => menu(event, "Settings of all servers", () => settingsForm(run, now())),
   undo: () => inTurn(undo),
   rules: () => listRules(""),

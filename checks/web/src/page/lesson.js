@@ -4,6 +4,7 @@ import { html, marked } from "../viewer/dom.js";
 import { call } from "./api.js";
 import { address } from "./home.js";
 import { openMenu } from "./menus.js";
+import { disabledRule } from "./scenario.js";
 import { download, find, openPanel, say, tool } from "./panels.js";
 
 // Maximum length of a learner's explanation, so that all of them fit on one printed page.
@@ -40,7 +41,8 @@ export function drawSlide(lesson, following, check) {
     target.className = isRight ? "right" : "wrong";
     respond(isRight, isRight ? "Right." : "No.", reason);
   };
-  const anew = (size) => [`A new cluster of ${size}`, visit({ scenario: `${scenario.split("\n")[0].replace(/\d+/, size)}\nwait 500ms\n`, slide: number })];
+  const founding = [scenario.split("\n")[0], ...(scenario.match(/(?<=^restart all ).*/gm) || [])].map((line) => line.replace(/#.*/, "")).join(" ");
+  const anew = (size) => [`A new cluster of ${size}`, visit({ scenario: `${founding.replace(/\d+/, size)}\nwait 500ms\n`, slide: number })];
   const startOver = ({ target }) => openMenu(target.getBoundingClientRect(), { title: "Solve the task with", more: [anew(3), anew(5), ["The lesson's cluster", visit({ slide: number })]] });
   const content = {
     ask: html("p", { class: "tools" }, answers.map((answer) => tool(answer.text, choose(answer)))),
@@ -67,21 +69,29 @@ function respond(isRight, verdict, reason) {
   find("#next").focus({ preventScroll: true });
 }
 
-// Ticks the goals that are reached up to a time.
-export function drawGoals({ goals }, reached, time) {
+// Ticks the goals that are reached up to a time. With the last one, the session goes into the hand-in.
+export function drawGoals(lesson, run, time) {
+  const [{ goals }, { reached }] = [lesson, run];
+  if (find("#lesson li:not(.right)") && reached.every((goal) => goal?.at <= time)) keep(lesson, run);
   document.querySelectorAll("#lesson li").forEach((item, at) => {
     const isReached = reached[at]?.at <= time;
-    const text = `${isReached ? "✓" : `${at + 1}.`} ${goals[at].text}`;
+    const text = `${isReached ? "✓" : `${goals[at].rank}.`} ${goals[at].text}`;
     // Screen readers announce each change.
     if (item.textContent !== text) Object.assign(item, { textContent: text, className: isReached ? "right" : "", title: isReached ? reached[at].evidence : "" });
   });
 }
 
 // Says whether a session solves the task, and if so, keeps it for the hand-in.
-export function judge({ source, title, goals }, { reached, text }) {
-  if (reached.length < goals.length) return respond(false, "Not yet.", `Your session does not show goal ${reached.length + 1}${reached.length ? ` after goal ${reached.length}` : ""}: ${goals[reached.length].text}. If it only needs time, press play.`);
-  learner(({ solved }) => (solved[source] = { words: "", ...solved[source], title, scenario: text, evidence: reached.map(({ evidence }) => evidence).join(" → ") }));
+export function judge(lesson, run) {
+  const missing = lesson.goals.find((_, at) => !run.reached[at]);
+  if (disabledRule(run.text) !== disabledRule(lesson.slide.scenario)) return respond(false, "Not yet.", "A task counts only with the rules that the lesson has.");
+  if (missing) return respond(false, "Not yet.", `Missing${missing.rank > 1 ? ` after goal ${missing.rank - 1}` : ""}: ${missing.text}. Go on, or press play to let time pass.`);
+  keep(lesson, run);
   respond(true, "Solved.", "This session is now in your hand-in, where you can explain it.");
+}
+
+function keep({ source, title }, { reached, text }) {
+  learner(({ solved }) => (solved[source] = { words: "", ...solved[source], title, scenario: text, evidence: reached.map(({ evidence }) => evidence).join(" → ") }));
 }
 
 // Returns the lessons of the course, and then all others whose tasks are solved.

@@ -74,14 +74,16 @@ export function settingsForm(run, time) {
 
 // Returns a field for the group of each server, and the choice that cuts the links between the groups. At first, the
 // leader is in a minority.
-export function partitionForm(names, leader) {
+export function partitionForm(names, leader, faults) {
+  // `heal` ends the old partition, but it would also repair disks and clocks.
+  const [isCut, hasOthers] = [faults.some(({ cut }) => cut), faults.some(({ repair, cut }) => repair === "heal" && !cut)];
   const minority = [...names, ...names].slice(Math.max(0, names.indexOf(leader))).slice(0, names.length >> 1);
   const fields = names.map((name) => field(`Group of ${name}`, { A: "A", B: "B", C: "C" }, minority.includes(name) ? "A" : "B"));
   const lines = () => {
     const groups = [..."ABC"].map((group) => names.filter((_, at) => fields[at].control.value === group)).filter((group) => group.length);
-    return groups.slice(1).map((group, at) => `partition ${groups.slice(0, at + 1)} | ${group}`).join("\n");
+    return (isCut && !hasOthers ? "heal\n" : "") + groups.slice(1).map((group, at) => `partition ${groups.slice(0, at + 1)} | ${group}`).join("\n");
   };
-  return { fields, choices: [["Split the network", lines, "No message passes between the groups."]] };
+  return { fields, ...(isCut && hasOthers && { note: "Links that are cut already stay so, until you heal all." }), choices: [["Split the network", lines, "No message passes between the groups."]] };
 }
 
 // Opens a menu beside a box, inside the window. `prepare` and then `choose` get a line; `closed` is called in any case.

@@ -20,7 +20,7 @@ function duration(us) {
 // Returns whether the command of a played line is of one of these kinds, such as `wait`.
 export const isKind = ({ command }, ...kinds) => kinds.some((kind) => command[kind] !== undefined);
 
-// Returns the scenario's `text` up to `time` (microseconds), and `isPast`: whether commands other than `wait` were cut
+// Returns the scenario's `text` up to `time` (microseconds), and `isPast`: whether commands that act were cut
 // off. `expect` lines become waits: they may no longer hold, and waiting is faster to simulate.
 export function upTo({ text, lines }, time) {
   const rows = text.split("\n");
@@ -32,7 +32,7 @@ export function upTo({ text, lines }, time) {
   const later = lines.filter((line) => !isBefore(line));
   const kept = rows.slice(0, lines.findLast(isBefore).line);
   if (later[0]?.from_us < time) kept.push(`wait ${duration(time - later[0].from_us)}`);
-  return { text: kept.join("\n").trimEnd(), isPast: later.some((line) => !isKind(line, "wait")) };
+  return { text: kept.join("\n").trimEnd(), isPast: later.some((line) => !isKind(line, "wait", "expect", "violates")) };
 }
 
 // Returns the scenario with more time at its end, or `null` if it stops the cluster or ends with an expectation.

@@ -57,7 +57,7 @@ export function told(timeline, moment) {
   return [
     html("span", { class: `rv-time rv-in-${timeline.unit}` }, time, event.mark && icon(event.mark, 13)),
     html("div", {},
-      html("p", { class: effects.length || because.length ? "rv-label" : "rv-effect" }, event.label),
+      html("p", { class: effects.length ? "rv-label" : "rv-effect" }, event.label),
       effects.map((effect) => html("p", { class: "rv-effect" }, effect)),
       because.map((reason) => html("p", { class: "rv-because" }, !isResult && html("span", {}, "because "), marked(plainText(reason)))),
       event.violation && html("p", { class: "rv-violated" }, marked(violationText(event.violation)))),

@@ -67,7 +67,7 @@ export class Grid {
     const [look, status] = !entry.durable ? ["unsynced", "not on disk yet"] : index <= state.commit ? ["committed", "committed"]
       : this.timeline.isCommitted(entry, this.moment) ? ["elsewhere", "committed, but this server does not know that"] : ["uncommitted", "not committed"];
     const title = `index ${index}, term ${entry.term}${contentText(entry)}, ${status}`;
-    return [html("div", { class: `rv-entry rv-term-${(entry.term + 7) % 8} rv-${look} rv-holds-${entry.kind}${deleted && !trace ? " rv-doomed" : ""}`, title },
+    return [html("div", { class: `rv-entry rv-term-${(entry.term + 7) % 8} rv-${look}${entry.kind === "command" && entry.value.length <= 6 ? " rv-short" : ""}${deleted && !trace ? " rv-doomed" : ""}`, title },
       html("small", {}, entry.term), html("span", {}, cellText(entry))), trace];
   }
 }

@@ -26,6 +26,7 @@ export function voteText(state) {
 // Returns the label of a log entry in the grid. The configuration `{n1 n2 | n3}` becomes `config` and `12+3`.
 export function cellText({ kind, value }) {
   if (kind === "configuration") return `config\n${value.replace(/\bn(?=\d)|[{} ]/g, "").replace("|", "+")}`;
+  if (kind === "command" && value.length > 6) return value.replace("=", "=\n");
   return kind === "no-op" ? kind : kind === "routine" ? value.replace(/-(of-)?(?=n\d+$)/, "\n") : value;
 }
 

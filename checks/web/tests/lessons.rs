@@ -34,7 +34,7 @@ fn every_lesson_meets_its_expectations_and_does_not_solve_its_own_task() {
     }
 }
 
-/// But for the no-op at n2 in (c): n1 learns that n2 has index 2 only from its answer to index 3.
+/// The no-op at n2 in (c) is not in the paper: n1 learns that n2 has index 2 only from its answer to index 3.
 #[test]
 fn figure_8_has_the_logs_of_the_paper() {
     let slides = Lesson::open("figure-8").expect("a lesson").slides;

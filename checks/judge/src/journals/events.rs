@@ -23,7 +23,7 @@ use super::server::{Server, StepResult};
 /// Maximum number of log entries that a state shows.
 const ENTRIES_MAX: usize = 20;
 
-/// The same under load, where the entries look alike.
+/// Maximum number of log entries that a state shows under load, where the entries look alike.
 const LOADED_ENTRIES_MAX: usize = 5;
 
 /// Maximum length of a message's description, in characters. Under load, a message can contain many entries.

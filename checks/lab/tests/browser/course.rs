@@ -136,6 +136,23 @@ fn a_learner_takes_the_course_and_hands_in_one_page() {
 }
 
 #[test]
+fn the_grid_shows_the_leaders_progress_and_a_deleted_entry() {
+    at_width(1280, &Lab::file(), |_, page| {
+        page.click("Start the course");
+        page.click("Text");
+        let text = "# Mine\nsay Watch.\nup 3\nisolate leader\nput x 1 to leader\nwait 5s\nheal\nwait 300ms";
+        page.fill("Scenario", text);
+        page.click("Run this text");
+        page.see("Watch.");
+        page.until("document.querySelector('.rv-table .rv-doomed, .rv-table del')");
+        page.until(IS_PAUSED);
+        for marker in ["matchIndex 2", "nextIndex 3"] {
+            page.until(&format!("document.querySelectorAll('.rv-table [title^=\"{marker}\"]').length >= 2"));
+        }
+    });
+}
+
+#[test]
 fn the_course_starts_on_a_phone() {
     at_width(400, &Lab::file(), |_, page| learn(page, 2));
 }

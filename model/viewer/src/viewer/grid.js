@@ -30,7 +30,7 @@ export class Grid {
     this.isLit = copies.map((count) => count >= quorum(this.voters));
     const heads = this.columns.map((index, at) => html("div", { role: "columnheader", class: this.isLit[at] && "rv-lit" },
       html("b", {}, index || "…"), copies[at] > 0 && html("span", { title: "Voters that have this entry on disk" }, `${copies[at]}/${this.voters.length}`)));
-    this.table.style.cssText = `--columns: ${this.columns.length}; --rows: ${servers.length}; --zoom: ${this.columns.length > 7 || servers.length > 5 ? 1 : 1.3}`;
+    this.table.style.cssText = `--cell: ${this.columns.at(-1) > 99 ? 5.6 : 3.7}em; --columns: ${this.columns.length}; --rows: ${servers.length}; --zoom: ${this.columns.length > 7 || servers.length > 5 ? 1 : 1.3}`;
     this.table.replaceChildren(html("div", { role: "row" }, html("div", { role: "rowheader" }, "log index"), heads), ...servers.map((server) => this.row(...server)));
     this.newest = heads[this.columns.indexOf(Math.max(...servers.map(([, state]) => lastIndex(state))))];
     requestAnimationFrame(() => this.showNewest());

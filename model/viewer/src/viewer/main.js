@@ -92,7 +92,10 @@ export function mount(element, stream, options = {}) {
     lanes.resize(listsWidth);
     for (const list of [lanes, events, curves]) list.draw(player.moment);
   };
+  // The picture takes the part of the window that the headline leaves.
+  const fit = () => screen.style.setProperty("--above", `${screen.offsetTop}px`);
   const observer = new ResizeObserver(() => {
+    requestAnimationFrame(fit);
     stage.resize();
     if (lists.clientWidth !== listsWidth) requestAnimationFrame(drawLists);
   });
@@ -101,6 +104,7 @@ export function mount(element, stream, options = {}) {
   const follow = () => seek(startOf(timeline));
   if (!options.hasNoKeys) document.addEventListener("keydown", key);
   if (!options.isEmbedded) addEventListener("hashchange", follow);
+  fit();
   stage.resize();
   drawLists();
   player.seek(options.live && !options.onMore ? timeline.last : startOf(timeline));

@@ -17,7 +17,7 @@ pub mod catalogue;
 pub mod execution;
 pub mod explain;
 pub mod gallery;
-pub mod memory;
+pub use raftlab_explorer::memory;
 pub mod search;
 pub mod shrink;
 pub mod stream;

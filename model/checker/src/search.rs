@@ -176,7 +176,7 @@ impl SearchResult {
         match self.violation.as_ref().map(|_| Limit::Violation).or(self.report.limit) {
             None => "complete",
             Some(Limit::Violation) => "stopped at the first violation",
-            Some(Limit::States) => "stopped at --max-states",
+            Some(Limit::States | Limit::Walks) => "stopped at --max-states",
             Some(Limit::Depth) => "stopped at --max-depth",
             Some(Limit::Time) => "stopped at --timeout",
             Some(Limit::Memory) => "stopped at the memory limit (see --max-memory)",

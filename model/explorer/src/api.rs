@@ -4,11 +4,14 @@
 //! |---|---|
 //! | `explorer`, `settings`, `report`, `error` | configuration, result, errors |
 //! | `system`, `symmetric`, `symmetry`, `reductions` | what a user can declare about a model |
-//! | `trace`, `check` | what was found, for the browser and for continuous integration |
+//! | `actors` | starts the exploration of a `System` |
+//! | `trace`, `check`, `growth` | what was found, for the browser and for continuous integration |
 
+pub(crate) mod actors;
 pub(crate) mod check;
 pub(crate) mod error;
 pub(crate) mod explorer;
+pub(crate) mod growth;
 pub(crate) mod reductions;
 pub(crate) mod report;
 pub(crate) mod settings;

@@ -93,30 +93,40 @@
 
 mod api;
 mod compile;
+pub mod memory;
 mod node;
 mod panics;
+mod plain;
 mod platform;
 mod search;
 mod store;
+mod walk;
+mod watchdog;
 
 #[doc = include_str!("../TUTORIAL.md")]
 pub mod tutorial {}
 
 #[cfg(target_family = "wasm")]
 pub use crate::panics::CATCHER;
+pub use api::actors::explore;
 pub use api::check::Vacuity;
 pub use api::error::{ACTORS_MAX, Error, PROPERTIES_MAX};
-pub use api::explorer::{Explorer, explore};
+pub use api::explorer::{Explorable, Explorer};
+pub use api::growth::Growth;
 pub use api::reductions::{Reductions, Terms};
-pub use api::report::{Coverage, Distribution, Level, Limit, PANIC, Progress, Report, SharedLevel, Spilled};
+pub use api::report::{
+    Claim, Coverage, Discovery, Distribution, Ending, Level, Limit, PANIC, Progress, Report, SharedLevel,
+    Spilled,
+};
 pub use api::settings::{Cluster, Mode, Spill};
 pub use api::symmetry::Permutation;
 pub use api::system::{
-    Action, Condition, Discovery, Msg, OfAll, OfHistory, OfMessage, OfOne, OfPair, OfStep, Property, Random,
-    Reads, State, Storage, System, Timer,
+    Action, Condition, Msg, OfAll, OfHistory, OfMessage, OfOne, OfPair, OfStep, Property, Random, Reads,
+    State, Storage, System, Timer,
 };
 #[doc(hidden)]
 pub use node::MissingMethod;
 pub use node::{Audit, Event, Network, Node, NodeState, Nodes, Replay, Value, WithText, raft};
 pub use panics::{catch_panic, panic_message};
+pub use plain::{Plain, PlainModel, explore_model};
 pub use raftlab_viewer::Verdict;

@@ -33,9 +33,9 @@ pub use self::actor::{Event, NodeState, Replay, WithText};
 pub use self::audit::Audit;
 use self::raft::{Raft, RaftState};
 use crate::api::error::Error;
-use crate::api::report::RESTART;
+use crate::api::report::{Discovery, RESTART};
 use crate::api::symmetry::Permutation;
-use crate::api::system::{Action, Discovery, Msg, Property, Reads, State, System, Timer, show};
+use crate::api::system::{Action, Msg, Property, Reads, State, System, Timer, show};
 
 /// Type of messages, inputs and views. Every type with these traits implements it.
 ///
@@ -362,6 +362,14 @@ impl<N: Node> Nodes<N> {
         self
     }
 
+    /// Adds a condition that every [fair](crate::Explorer::fairness) execution must reach: one in which no message and no
+    /// possible input waits forever.
+    #[must_use]
+    pub fn eventually(mut self, name: &'static str, condition: OfViews<N>) -> Self {
+        self.properties.push((Expectation::Eventually, name, condition));
+        self
+    }
+
     /// Lets [`Explorer::check`](crate::Explorer::check) also save each violation as a test that repeats the path to it.
     /// The test fails while the last step still panics, or still leads to the same views. It also fails if the first
     /// view of any node has changed: explore again to renew it. The test cannot notice a new field in a later view. After
@@ -442,6 +450,10 @@ impl<N: Node> System for Nodes<N> {
     fn cause(&self, action: &Action<Self>) -> Option<usize> {
         let ActorModelAction::Timeout(_, event) = action else { return None };
         self.budget_of(event)
+    }
+
+    fn is_fault(&self, action: &Action<Self>) -> bool {
+        matches!(action, ActorModelAction::Drop(_) | ActorModelAction::Timeout(_, Event::Restart))
     }
 
     fn kinds(&self) -> &'static [&'static str] {

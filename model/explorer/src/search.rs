@@ -3,71 +3,83 @@
 //!
 //! | modules | purpose |
 //! |---|---|
-//! | `worker` | expanding states, which is the hot path |
+//! | `space`, `worker` | the interface to a kind of model, and what its threads use |
+//! | `actors` | expanding the states of actors, which is the hot path |
+//! | `liveness` | properties of the state graph |
 //! | `known`, `candidate`, `fingerprint`, `cache`, `evaluator`, `tally` | parts of the hot path |
 //! | `capacity`, `spill` | growing the table of known states, and moving it to disk |
 //! | `checkpoint` | saving and resuming a search |
 //! | `result`, `path` | from numbers back to a report and its paths |
 //! | `distributed`, `partition` | one search by several processes |
 
+mod actors;
 mod cache;
 pub(crate) mod candidate;
+mod capacity;
 mod checkpoint;
 #[cfg(feature = "distributed")]
 mod distributed;
 mod evaluator;
 pub(crate) mod fingerprint;
 mod known;
+pub(crate) mod liveness;
 // Workers always refer to a partition, but only distributed explorations create one.
-mod capacity;
 #[cfg_attr(not(feature = "distributed"), expect(dead_code))]
 mod partition;
-mod path;
+pub(crate) mod path;
 pub(crate) mod result;
+pub(crate) mod space;
 mod spill;
 mod tally;
-mod worker;
+pub(crate) mod worker;
 
 use std::ops::Range;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 
+use self::actors::Caches;
 use self::candidate::LastStep;
 use self::capacity::min_slots;
 use self::known::Known;
 use self::partition::Partition;
 use self::result::Numbered;
+use self::space::{Facts, Space};
 use self::spill::Files;
 use self::tally::Totals;
 use self::worker::{Level, Worker};
 use crate::api::error::Error;
 use crate::api::report::{Distribution, Level as Depth, Limit, Progress};
 use crate::api::settings::{Mode, Settings, Spill};
-use crate::compile::machine::Machine;
+use crate::memory;
+use crate::panics::catch;
 use crate::platform::{HAS_THREADS, Instant};
+use crate::store::chunks::Chunks;
 use crate::store::records::Records;
 use crate::store::visited::Visited;
 
 /// Maximum number of states that a thread takes at once.
 const UNIT_STATES: u32 = 256;
-/// Smallest level that is expanded by several threads. For fewer states, starting threads takes longer than it saves.
-const PARALLEL_MIN: u64 = 2048;
+/// Number of states at which liveness is first decided, and the factor from one decision to the next. So a search
+/// without end finds its violations too.
+const DECIDE_AT: (u64, u64) = (1 << 14, 8);
 /// Number of units that are expanded at once where there are no threads.
 const STRETCH_UNITS: usize = 4;
 /// Interval between progress reports.
-const PROGRESS_INTERVAL: Duration = Duration::from_millis(50);
+pub(crate) const PROGRESS_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A running search.
-pub(crate) struct Search<'a, const W: usize> {
+pub(crate) struct Search<'a, const W: usize, C = Caches<'a, W>> {
     pub settings: &'a Settings<'a>,
-    pub machine: Machine<'a>,
+    pub space: &'a dyn Space<W, Cache = C>,
+    pub facts: Facts<'a>,
+    /// True if the table has the number of each state, and all states are kept.
     pub exact: bool,
     pub visited: Visited,
     pub records: Records<W>,
-    pub workers: Vec<Worker<'a, W>>,
+    pub workers: Vec<Worker<C>>,
     pub frontier: Vec<Range<u32>>,
     /// Ranges of the numbers of all states found so far. Only kept in exact mode.
     pub all: Vec<Range<u32>>,
@@ -79,8 +91,12 @@ pub(crate) struct Search<'a, const W: usize> {
     pub found: Vec<Option<LastStep>>,
     /// Bit set of the properties that have a discovery in any process, by their places in `found`.
     pub reported: u64,
-    /// Bit set of the properties that the initial state violates or reaches.
-    pub initial: u64,
+    /// Bit set of the liveness goals that each state meets. Empty if there are none.
+    pub goals: Chunks<AtomicU64>,
+    /// States of the level that is being expanded.
+    pub last_level: Vec<Range<u32>>,
+    /// Time of the last report of progress between levels.
+    pub last_look: Instant,
     /// Number of states and steps before the current level.
     pub level_before: (u64, u64),
     /// Time of the last checkpoint, or of the start if there is none.
@@ -117,24 +133,27 @@ pub(crate) struct Others {
     pub states_here: u64,
 }
 
-impl<'a, const W: usize> Search<'a, W> {
-    pub fn new(settings: &'a Settings<'a>, machine: Machine<'a>) -> Self {
-        let exact = settings.mode == Mode::Exact;
-        let workers = (0..settings.threads).map(|_| Worker::new(machine)).collect();
+impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
+    pub fn new(settings: &'a Settings<'a>, space: &'a dyn Space<W, Cache = C>) -> Self {
+        let facts = space.facts();
+        let exact = facts.properties.goals != 0 || (settings.mode == Mode::Exact && !facts.needs_steps);
+        let workers = (0..settings.threads).map(|_| Worker::new(facts, space.cache())).collect();
         Search {
             exact,
-            visited: Visited::new(min_slots(settings.threads)),
-            records: Records::new(!exact, exact && machine.group.len() > 1),
+            visited: Visited::new(min_slots(settings.threads).max(2 * facts.initial_states)),
+            records: Records::new(!exact || facts.needs_steps, exact && facts.symmetry > 1),
             workers,
             frontier: Vec::new(),
             all: Vec::new(),
             depth: 0,
             levels: Vec::new(),
             totals: Totals::default(),
-            first_depths: vec![None; machine.kinds.len()],
-            found: vec![None; machine.properties.count + 1],
+            first_depths: vec![None; facts.kinds.len()],
+            found: vec![None; facts.properties.count + 1],
             reported: 0,
-            initial: 0,
+            goals: Chunks::new(),
+            last_level: Vec::new(),
+            last_look: Instant::now(),
             level_before: (0, 0),
             last_checkpoint: Instant::now(),
             distribution: Distribution::default(),
@@ -147,7 +166,8 @@ impl<'a, const W: usize> Search<'a, W> {
             bytes_of_threads: 0,
             start: Instant::now(),
             settings,
-            machine,
+            space,
+            facts,
         }
     }
 
@@ -163,11 +183,16 @@ impl<'a, const W: usize> Search<'a, W> {
             self.begin();
             Vec::new()
         };
+        let mut decide_at = DECIDE_AT.0;
         loop {
-            if let Some(error) = self.machine.error() {
+            if let Some(error) = self.error() {
                 return Err(error);
             }
             if left.is_empty() {
+                if self.counts().0 >= decide_at && !self.settings.keeps_going && !self.frontier.is_empty() {
+                    decide_at = self.counts().0 * DECIDE_AT.1;
+                    self.limit = self.limit.or(self.decide()?.discoveries.first().map(|_| Limit::Violation));
+                }
                 left = self.next_level(!self.frontier.is_empty()).unwrap_or_default();
             }
             if left.is_empty() || self.limit.is_some() {
@@ -185,15 +210,17 @@ impl<'a, const W: usize> Search<'a, W> {
         // Properties that were violated or reached in an unfinished level are reported too.
         self.resolve()?;
         self.collect();
-        let discoveries = self.discoveries()?;
-        Ok(self.report(discoveries))
+        self.error().map_or(Ok(()), Err)?;
+        let mut found = Numbered { deepest: self.deepest()?, ..self.decide()? };
+        found.discoveries.splice(..0, self.discoveries()?);
+        Ok(self.report(found))
     }
 
     /// Starts the next level, if it `has_states` in any process. Returns the states to expand here, or `None` if the
     /// search is over.
     pub fn next_level(&mut self, has_states: bool) -> Option<Vec<Range<u32>>> {
-        let properties = &self.machine.properties;
-        let is_violated = self.reported & (u64::from(properties.always) | 1 << properties.count) != 0;
+        let properties = self.facts.properties;
+        let is_violated = self.reported & (properties.always | 1 << properties.count) != 0;
         let is_deep = self.settings.max_depth.is_some_and(|max| self.depth >= max);
         self.limit = self.limit.or((is_violated && !self.settings.keeps_going).then_some(Limit::Violation));
         self.limit = self.limit.or((has_states && is_deep).then_some(Limit::Depth));
@@ -202,24 +229,31 @@ impl<'a, const W: usize> Search<'a, W> {
         }
         self.depth += 1;
         self.level_before = self.counts();
-        Some(split(&std::mem::take(&mut self.frontier)))
+        self.last_level = split(&std::mem::take(&mut self.frontier));
+        Some(self.last_level.clone())
     }
 
-    /// Inserts and checks the initial state.
+    /// Inserts and checks the initial states.
     pub fn begin(&mut self) {
-        let initial = self.machine.code.initial();
-        let mut state = [0; W];
-        state[..initial.len()].copy_from_slice(&initial);
-        let Some(findings) = self.workers[0].evaluate_initial(self.machine, &initial) else { return };
-        self.totals.generated.store(1, Ordering::Relaxed);
-        self.with_level(&[], None, |_, workers, level| workers[0].insert_initial(level, &state));
-        (self.initial, self.reported) = (findings.into(), findings.into());
-        self.next_frontier();
-        self.levels.push(Depth { depth: 0, states: 1, generated: 1 });
+        self.with_level(&[], None, |search, workers, level| search.space.begin(&mut workers[0], level));
+        self.end_level();
+    }
+
+    /// Returns the first error that was found in the model, if any.
+    pub fn error(&self) -> Option<Error> {
+        self.facts.error.get().cloned()
+    }
+
+    /// Runs a thread's work. A panic that was not caught elsewhere ends the exploration with an error.
+    pub fn work(&self, level: &Level<W>, work: impl FnOnce()) {
+        if self.settings.timeout.is_some() {
+            self.settings.watchdog.add_thread();
+        }
+        catch(work).unwrap_or_else(|panic| level.fail(Error::Panicked(panic)));
     }
 
     pub fn known(&self) -> Known<'_, W> {
-        let symmetric = self.machine.group.len() > 1;
+        let symmetric = self.facts.symmetry > 1;
         Known { visited: &self.visited, records: &self.records, exact: self.exact, symmetric }
     }
 
@@ -228,13 +262,13 @@ impl<'a, const W: usize> Search<'a, W> {
         &mut self,
         units: &[Range<u32>],
         partition: Option<&Partition<W>>,
-        work: impl FnOnce(&Self, &mut [Worker<'a, W>], &Level<W>) -> T,
+        work: impl FnOnce(&Self, &mut [Worker<C>], &Level<W>) -> T,
     ) -> T {
         let mut workers = std::mem::take(&mut self.workers);
         let level = Level {
-            machine: self.machine,
+            facts: self.facts,
             known: self.known(),
-            has_boundary: self.machine.has_boundary,
+            goals: &self.goals,
             reported: self.reported,
             units,
             next_unit: AtomicUsize::new(0),
@@ -259,7 +293,7 @@ impl<'a, const W: usize> Search<'a, W> {
             if self.limit.is_none() {
                 self.make_room()?;
             }
-            if self.limit.is_some() || self.machine.error().is_some() {
+            if self.limit.is_some() || self.error().is_some() {
                 return Ok(left);
             }
             left = self.expand(&left, None, &mut |search, interval| {
@@ -343,7 +377,9 @@ impl<'a, const W: usize> Search<'a, W> {
     pub fn collect(&mut self) {
         self.gather();
         for (at, found) in self.workers[0].found.iter_mut().enumerate() {
-            if let Some(last) = found.take().filter(|_| self.reported >> at & 1 == 0) {
+            if let Some(last) =
+                found.take().filter(|_| (self.reported | self.facts.properties.goals) >> at & 1 == 0)
+            {
                 self.found[at] = Some(last);
                 self.reported |= 1 << at;
             }
@@ -361,8 +397,9 @@ impl<'a, const W: usize> Search<'a, W> {
         let (units, later) =
             units.split_at(if HAS_THREADS { units.len() } else { units.len().min(STRETCH_UNITS) });
         let (limit, left) = self.with_level(units, partition, |search, workers, level| {
-            let limit = if !HAS_THREADS || (partition.is_none() && states(units) < PARALLEL_MIN) {
-                workers[0].run_safely(level);
+            let limit = if !HAS_THREADS || (partition.is_none() && states(units) < search.facts.parallel_min)
+            {
+                search.work(level, || search.space.expand(&mut workers[0], level));
                 Ok(None)
             } else {
                 search.run_threads(workers, level, wait)
@@ -370,10 +407,12 @@ impl<'a, const W: usize> Search<'a, W> {
             let next = level.next_unit.load(Ordering::Relaxed).min(units.len());
             (limit, [&level.left.lock(), &units[next..], later].concat())
         });
-        if !HAS_THREADS {
-            self.settings.on_progress.iter().for_each(|report| report(&self.progress()));
+        let mut limit = limit?;
+        if !HAS_THREADS || self.last_look.elapsed() >= PROGRESS_INTERVAL {
+            self.last_look = Instant::now();
+            limit = limit.or(self.look_around());
         }
-        self.limit = self.is_full.then_some(Limit::States).or(limit?).or_else(|| self.reached_limit());
+        self.limit = self.is_full.then_some(Limit::States).or(limit).or_else(|| self.reached_limit());
         Ok(split(&left))
     }
 
@@ -381,7 +420,7 @@ impl<'a, const W: usize> Search<'a, W> {
     /// reason. Returns the limit that was reached, if any.
     fn run_threads(
         &self,
-        workers: &mut [Worker<'a, W>],
+        workers: &mut [Worker<C>],
         level: &Level<W>,
         wait: &mut Wait<Self>,
     ) -> Result<Option<Limit>, Error> {
@@ -390,7 +429,7 @@ impl<'a, const W: usize> Search<'a, W> {
         std::thread::scope(|scope| {
             for worker in &mut workers[..threads] {
                 scope.spawn(move || {
-                    worker.run_safely(level);
+                    self.work(level, || self.space.expand(worker, level));
                     running.fetch_sub(1, Ordering::Release);
                     watcher.unpark();
                 });
@@ -401,10 +440,9 @@ impl<'a, const W: usize> Search<'a, W> {
                 if reported.elapsed() >= interval {
                     interval = (interval * 2).min(PROGRESS_INTERVAL);
                     reported = Instant::now();
-                    self.settings.on_progress.iter().for_each(|report| report(&self.progress()));
-                    limit = limit.or_else(|| self.reached_limit());
+                    limit = limit.or(self.look_around()).or_else(|| self.reached_limit());
                 }
-                if waited != Ok(false) || limit.is_some() || self.machine.error().is_some() {
+                if waited != Ok(false) || limit.is_some() || self.error().is_some() {
                     level.pause.store(true, Ordering::Relaxed);
                 }
                 waited?;
@@ -418,29 +456,28 @@ impl<'a, const W: usize> Search<'a, W> {
         let settings = self.settings;
         let new = self.totals.counts().0.saturating_sub(self.others.states_here);
         let states = self.counts().0 + new * self.others.count;
-        let limits = [
-            (Limit::Interrupt, settings.interrupt.is_some_and(|flag| flag.load(Ordering::Relaxed))),
-            (Limit::Time, settings.timeout.is_some_and(|max| self.start.elapsed() >= max)),
-            (Limit::States, settings.max_states.is_some_and(|max| states >= max)),
-            (Limit::Memory, settings.max_memory.is_some_and(|max| self.bytes() >= max)),
-        ];
-        limits.into_iter().find_map(|(limit, is_reached)| is_reached.then_some(limit))
+        let is_full = || settings.max_memory.is_some_and(|max| self.bytes() >= max);
+        settings.reached_limit(self.start, states).or_else(|| is_full().then_some(Limit::Memory))
+    }
+
+    /// Reports the progress. Returns the memory limit if the whole process has reached it, and is not yet on disk.
+    fn look_around(&self) -> Option<Limit> {
+        self.settings.show(&self.progress());
+        let max = self.settings.max_resident.filter(|_| !self.files.as_ref().is_some_and(Files::defers))?;
+        (self.start.elapsed() >= PROGRESS_INTERVAL && memory::current() >= max).then_some(Limit::Memory)
     }
 
     pub fn progress(&self) -> Progress {
         let (states, generated) = self.counts();
-        let before: u64 = self.levels.iter().map(|level| level.states).sum();
+        let is_finished = self.levels.last().is_some_and(|level| level.depth == self.depth);
         Progress {
             states,
             generated,
             depth: self.depth,
-            frontier: states - before,
+            frontier: if is_finished { 0 } else { states - self.level_before.0 },
             bytes: self.bytes(),
             elapsed: self.start.elapsed(),
-            locals: self.machine.locals.len(),
-            envelopes: self.machine.envelopes.len(),
-            cells: self.machine.cells.len(),
-            globals: self.machine.globals.len(),
+            ..self.space.sizes()
         }
     }
 }

@@ -185,14 +185,11 @@ fn hash_that_includes_an_ignored_field() {
 fn nondeterministic_actors() {
     for bug in [Bug::Counts, Bug::Alternates, Bug::HashMapOrder] {
         let error = error_of(bug);
-        assert!(matches!(error, Error::NotDeterministic(..)), "{bug:?}: {error}");
+        assert!(
+            matches!(&error, Error::NotDeterministic { results: [a, b], .. } if a != b),
+            "{bug:?}: {error}"
+        );
     }
-}
-
-#[test]
-fn eventually_properties_are_rejected() {
-    let model = model(Bug::None).property(Expectation::Eventually, "it ends", |_, _| false);
-    assert_eq!(run(&explore(&model)).err(), Some(Error::Eventually("it ends")));
 }
 
 #[test]

@@ -116,7 +116,7 @@ fn a_node_may_lose_truncate_and_compact_what_raft_allows() {
 fn a_search_that_checks_nothing_is_vacuous() {
     let judged = |nodes: Nodes<Scripted>| {
         let report = explore(&nodes).run().expect("a report");
-        (report.verdict(&nodes), report.vacuities(&nodes))
+        (report.verdict(), report.vacuities())
     };
     let nodes = || scripted(2, &[leader(1, &[(1, "a")], 1)]);
     assert_eq!(judged(nodes().raft()), (Verdict::Verified, vec![]));
@@ -185,5 +185,5 @@ fn lost_entries_that_name_nodes_keep_the_symmetry() {
     let nodes = nodes.interchangeable(1..=3).raft();
     let all = explore(&nodes).symmetry(false).run().expect("a report");
     let fewer = explore(&nodes).run().expect("a report");
-    assert_eq!((fewer.verdict(&nodes), fewer.full_states), (Verdict::Verified, all.progress.states));
+    assert_eq!((fewer.verdict(), fewer.full_states), (Verdict::Verified, all.progress.states));
 }

@@ -38,6 +38,9 @@ pub struct Stream {
     /// Time that the viewer shows first. `None` means that of the last violation, or the start if there is none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub focus: Option<u64>,
+    /// Number of events before those that repeat forever, if the execution ends in a loop.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub loop_start: Option<usize>,
     /// Names of the servers, in the order in which they are drawn.
     pub servers: Vec<String>,
     /// States of the servers before the first event, by name.

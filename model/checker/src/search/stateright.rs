@@ -53,24 +53,18 @@ fn drive(mut checker: impl Checker<RaftModel>, plan: &Plan, watch: Watch) -> Res
         Coverage { kind: kind.name(), enabled, taken, first_depth: None }
     });
     let report = Report {
-        reductions: raftlab_explorer::Reductions::default(),
-        premise_pairs: (0, 0),
         full_states: progress.states,
         symmetry: 1,
         depth: progress.depth,
         // Random walks never cover all states.
         limit: limit.or((plan.engine == Engine::StaterightSimulation).then_some(Limit::States)),
-        discoveries: Vec::new(),
-        unchecked: Vec::new(),
-        levels: Vec::new(),
         coverage: coverage.to_vec(),
         // The number of pairs, divided by the number of 64-bit fingerprints.
         missed_states_expected: float(progress.states) * float(progress.states.saturating_sub(1))
             / 2f64.powi(65),
         peak_bytes: usize::try_from(memory::peak()).unwrap_or(usize::MAX),
-        spilled: None,
-        distribution: None,
         progress,
+        ..Report::default()
     };
     let depth = |at| meters.seen_at(at).map(|depth| depth as usize);
     let witnesses =

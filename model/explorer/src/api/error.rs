@@ -11,19 +11,26 @@ pub const PROPERTIES_MAX: usize = 32;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// A property uses `eventually`, which is not supported.
-    #[error(
-        "property `{0}` uses `eventually`, which is not supported: its verdict depends on cycles in the state \
-         space, and this search does not detect them. Use `always` for what must never happen, or `sometimes` \
-         for what must be reachable"
-    )]
+    /// An `eventually` property reads steps or messages.
+    #[error("the `eventually` property `{0}` reads steps or messages, but must be a condition on states")]
     Eventually(&'static str),
     /// The model has too many properties.
-    #[error("the model has {0} properties, but at most {PROPERTIES_MAX} are supported")]
+    #[error("the model has {0} properties, but `explore` supports {PROPERTIES_MAX}, and `explore_model` 63")]
     TooManyProperties(usize),
     /// The model has too many actors.
-    #[error("the model has {0} actors, but at most {ACTORS_MAX} are supported")]
+    #[error("the model has {0} actors, but `explore` supports {ACTORS_MAX}; `explore_model` has no limit")]
     TooManyActors(usize),
+    /// The settings rule out a property that needs the state graph.
+    #[error(
+        "`{0}` is decided on the whole state graph, which a search on disk, by several processes or by random walks \
+         does not keep; add `.safety_only()` to check the other properties"
+    )]
+    NeedsGraph(&'static str),
+    /// A plain model did not repeat a path.
+    #[error(
+        "the model does not repeat its steps: it is not deterministic, or has changed since the checkpoint"
+    )]
+    Changed,
     /// Two different actor states have the same hash.
     #[error(
         "two different actor states have the same hash. `Hash`, or for a `Node` the `Debug` text of its view, must \
@@ -41,9 +48,21 @@ pub enum Error {
          that `PartialEq` compares:\n  {1}\n  {2}"
     )]
     PartHashLoses(&'static str, String, String),
-    /// An actor reacted differently to the same event in the same state.
-    #[error("an actor is not deterministic: {0} had two different results in this state:\n  {1}")]
-    NotDeterministic(String, String),
+    /// The same action in the same state had different results.
+    #[error(
+        "the model is not deterministic: look for a clock, a random number, or the order of a hash map\n  \
+         state:         {state}\n  action:        {action}\n  first result:  {}\n  second result: {}",
+        results[0],
+        results[1]
+    )]
+    NotDeterministic {
+        /// `Debug` text of the action.
+        action: String,
+        /// `Debug` text of the state, or of the actor's.
+        state: String,
+        /// Texts of both results.
+        results: [String; 2],
+    },
     /// The [view](crate::Node::view) of a node is incomplete.
     #[error("`Node::view` leaves out something that matters later, so that states would be missed: {0}")]
     View(String),

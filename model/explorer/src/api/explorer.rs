@@ -1,44 +1,132 @@
 //! The builder that configures and starts an exploration.
 
+use std::fmt::Debug;
+use std::hash::Hash;
+use std::io::IsTerminal;
 use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use crate::api::error::{ACTORS_MAX, Error};
-use crate::api::reductions::Reductions;
-use crate::api::report::{Progress, Report};
-#[cfg(feature = "distributed")]
-use crate::api::settings::Cluster;
+use raftlab_viewer::stream::Stream;
+
+use crate::api::error::Error;
+use crate::api::report::{Claim, Discovery, Progress, Report};
 use crate::api::settings::{Mode, Settings, Spill};
-use crate::api::symmetric::Rewrites;
-use crate::api::symmetry::Permutation;
-use crate::api::system::{Action, Erased, Property, System};
-use crate::compile::machine::Machine;
-use crate::compile::property::Properties;
-use crate::compile::typed::TypedModel;
+use crate::memory;
 use crate::panics::catch;
-use crate::platform::Instant;
-use crate::search::Search;
-use crate::search::result::Numbered;
+use crate::search::liveness::class_number;
 
-/// Maximum number of states that are visited to find a violation again without reductions.
-const FIND_AGAIN_STATES_MAX: u64 = 10_000_000;
+/// Memory limit where the free memory is unknown, in bytes.
+const MEMORY_DEFAULT: u64 = 4 << 30;
 
-/// Configuration of an exploration. Without limits, the exploration ends when every reachable state was visited, or
-/// after the first level with a violation.
-pub struct Explorer<'a, S: System> {
-    pub(crate) system: &'a S,
-    pub(crate) rewrites: Option<Rewrites<S::Actor, S::History>>,
-    settings: Settings<'a>,
+/// Function that returns the number of an action's fairness class.
+pub(crate) type Fairness<'a, A> = dyn Fn(&A) -> u32 + Sync + 'a;
+
+/// A kind of model: a [`System`](crate::System) of actors, or a [`Plain`](crate::Plain) one.
+pub trait Explorable: Sized {
+    /// The value that is explored.
+    type Model;
+    /// The model's type of actions.
+    type Action: Clone + Debug + PartialEq;
+    /// A condition as stateright takes it: `|model, state| ...`.
+    type Condition: Copy;
+    #[doc(hidden)]
+    type Symmetry;
+
+    /// Returns the names and kinds of the model's own properties.
+    #[doc(hidden)]
+    fn claims(model: &Self::Model) -> Vec<(&'static str, Claim)>;
+
+    #[doc(hidden)]
+    fn search(explorer: &Explorer<Self>) -> Result<Report<Self>, Error>;
+
+    #[doc(hidden)]
+    fn action_text(model: &Self::Model, action: &Self::Action) -> String;
+
+    /// Returns a stream with only the states and events of a path.
+    #[doc(hidden)]
+    fn events(model: &Self::Model, discovery: &Discovery<Self>) -> Stream;
+
+    /// Returns the source code of a regression test.
+    #[doc(hidden)]
+    fn test_source(_model: &Self::Model, _violation: &Discovery<Self>) -> Option<String> {
+        None
+    }
 }
 
-/// Configures an exploration of `system` on all cores. [`Explorer::run`] starts it.
-pub fn explore<S: System>(system: &S) -> Explorer<'_, S> {
-    let threads = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
-    Explorer { system, rewrites: None, settings: Settings { threads, symmetry: true, ..Settings::default() } }
+/// Configuration of an exploration. Without limits, the exploration ends when every reachable state was visited, after
+/// the level in which it finds a violation, or when it has used three quarters of the free memory.
+pub struct Explorer<'a, S: Explorable> {
+    pub(crate) system: &'a S::Model,
+    pub(crate) symmetry: Option<S::Symmetry>,
+    /// Properties in addition to the model's own.
+    pub(crate) goals: Vec<(&'static str, Claim, S::Condition)>,
+    pub(crate) fairness: Option<Box<Fairness<'a, S::Action>>>,
+    pub(crate) settings: Settings<'a>,
 }
 
-impl<'a, S: System> Explorer<'a, S> {
+impl<'a, S: Explorable> Explorer<'a, S> {
+    pub(crate) fn new(system: &'a S::Model) -> Self {
+        let free = memory::sensible_limit();
+        let settings = Settings {
+            threads: std::thread::available_parallelism().map_or(1, std::num::NonZero::get),
+            symmetry: true,
+            max_memory: usize::try_from(free.unwrap_or(MEMORY_DEFAULT)).ok(),
+            max_resident: free.map(|free| free + memory::current()),
+            has_terminal: std::io::stderr().is_terminal(),
+            ..Settings::default()
+        };
+        Explorer { system, symmetry: None, goals: Vec::new(), fairness: None, settings }
+    }
+
+    /// Declares weak fairness, as `WF` does in TLA+. `class` returns the class of an action, such as the process that
+    /// takes it, or `None` if it need never happen. `eventually` then ignores the executions in which a class stays
+    /// possible forever, and is never taken.
+    ///
+    /// - In a plain model, all actions are one class by default: the system does not stop while it can move. A step that
+    ///   leaves the state as it is counts as a move. `.fairness(|action| Some(action.clone()))` makes each action fair.
+    /// - For actors, each message, timer, pending random choice and restart is a class by default. Losses and crashes
+    ///   have none. Steps that change nothing do not count.
+    #[must_use]
+    pub fn fairness<C: Hash>(mut self, class: impl Fn(&S::Action) -> Option<C> + Sync + 'a) -> Self {
+        self.fairness = Some(Box::new(move |action| class_number(class(action))));
+        self
+    }
+
+    /// Adds the property "no deadlock": `is_finished` holds in every state in which no [fair](Explorer::fairness) action
+    /// is possible. For a system that must never stop, pass `|_, _| false`.
+    #[must_use]
+    pub fn no_deadlock(mut self, is_finished: S::Condition) -> Self {
+        self.goals.push(("no deadlock", Claim::NoDeadlock, is_finished));
+        self
+    }
+
+    /// Adds the property that from every state, the condition can still be reached (`AG EF` in CTL). Unlike
+    /// `eventually`, it is not violated by endless bad luck, such as the loss of every message.
+    #[must_use]
+    pub fn always_reachable(mut self, name: &'static str, condition: S::Condition) -> Self {
+        self.goals.push((name, Claim::AlwaysReachable, condition));
+        self
+    }
+
+    /// Checks only the `always` and `sometimes` properties. The others need the state graph, which takes 8 bytes for
+    /// each step, and rules out symmetry, reductions, the disk, other processes and random walks.
+    #[must_use]
+    pub fn safety_only(mut self) -> Self {
+        self.settings.is_safety_only = true;
+        self
+    }
+
+    /// Takes `count` random walks on one thread instead of searching, and shrinks what they find. Each has at most
+    /// [`Explorer::max_depth`] steps, 200 by default. The same seed gives the same walks.
+    ///
+    /// Walks need next to no memory, and prove nothing. They count a state each time that they visit it.
+    #[must_use]
+    pub fn random_walks(mut self, count: u64, seed: u64) -> Self {
+        self.settings.walks = Some((count, seed));
+        self
+    }
+
     /// Sets the number of threads. Counts and verdicts do not depend on it.
     #[must_use]
     pub fn threads(mut self, threads: usize) -> Self {
@@ -53,18 +141,11 @@ impl<'a, S: System> Explorer<'a, S> {
         self
     }
 
-    /// Enables or disables symmetry reduction with [`System::symmetries`] or [`Explorer::interchangeable`].
-    /// Enabled by default.
+    /// Enables or disables symmetry reduction with [`System::symmetries`](crate::System::symmetries),
+    /// [`Explorer::interchangeable`] or [`Explorer::representative`]. Enabled by default, except for liveness.
     #[must_use]
     pub fn symmetry(mut self, symmetry: bool) -> Self {
         self.settings.symmetry = symmetry;
-        self
-    }
-
-    /// Uses those of the `reductions` that are possible for the system.
-    #[must_use]
-    pub fn reductions(mut self, reductions: Reductions) -> Self {
-        self.settings.reductions = reductions;
         self
     }
 
@@ -95,10 +176,14 @@ impl<'a, S: System> Explorer<'a, S> {
     #[must_use]
     pub fn max_memory(mut self, bytes: usize) -> Self {
         self.settings.max_memory = Some(bytes);
+        self.settings.max_resident = self.settings.max_resident.map(|max| max.max(bytes as u64));
         self
     }
 
     /// Stops after this time.
+    ///
+    /// If a property or a handler then does not return within 3 s and a tenth of this time, its name is printed, and **the
+    /// process exits** with code 70: Rust cannot stop a thread.
     #[must_use]
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.settings.timeout = Some(timeout);
@@ -136,25 +221,14 @@ impl<'a, S: System> Explorer<'a, S> {
         self.by_fingerprints()
     }
 
-    fn by_fingerprints(mut self) -> Self {
+    pub(super) fn by_fingerprints(mut self) -> Self {
         if self.settings.mode == Mode::Exact {
             self.settings.mode = Mode::Fingerprints { seed: 0 };
         }
         self
     }
 
-    /// Explores together with other processes. Each of them must run the same model with the same limits.
-    ///
-    /// This implies [`Mode::Fingerprints`], because the numbers that stand for states differ between processes. Every
-    /// process reports the combined results, but only its own memory. Each writes its own checkpoints.
-    #[must_use]
-    #[cfg(feature = "distributed")]
-    pub fn distributed(mut self, cluster: Cluster) -> Self {
-        self.settings.cluster = Some(cluster);
-        self.by_fingerprints()
-    }
-
-    /// Calls `report` with the current progress, about twenty times a second.
+    /// Calls `report` with the current progress, about twenty times a second. By default, a terminal shows it.
     #[must_use]
     pub fn on_progress(mut self, report: impl Fn(&Progress) + Sync + 'a) -> Self {
         self.settings.on_progress = Some(Box::new(report));
@@ -167,75 +241,33 @@ impl<'a, S: System> Explorer<'a, S> {
     ///
     /// Returns an [`Error`] if the system cannot be explored correctly.
     pub fn run(&self) -> Result<Report<S>, Error> {
-        // Worker threads catch panics of the actors' code. This catches the rest: panics before the first step, and
+        let settings = &self.settings;
+        // Worker threads catch panics of the model's code. This catches the rest: panics before the first step, and
         // while the report is built.
-        catch(|| self.run_unguarded()).map_err(Error::Panicked)?
+        let result = catch(|| {
+            let claims = self.claims();
+            settings.check(&claims)?;
+            settings.watchdog.guard(settings.timeout, &claims, || S::search(self))
+        });
+        settings.hide_progress();
+        result.map_err(Error::Panicked)?
     }
 
-    fn run_unguarded(&self) -> Result<Report<S>, Error> {
-        let (system, settings) = (self.system, &self.settings);
-        let properties = system.properties().into_iter().chain(system.preconditions());
-        let properties = Properties::new(properties.map(Property::erased).collect())?;
-        settings.check()?;
-        system.audit()?;
-        let actors = system.model().actors.len();
-        if actors > ACTORS_MAX {
-            return Err(Error::TooManyActors(actors));
-        }
-        let group = match &self.rewrites {
-            _ if !settings.symmetry => vec![Permutation::identity(actors)],
-            Some(rewrites) => rewrites.group.clone(),
-            None => system.symmetries(),
-        };
-        Permutation::check_group(&group, actors).map_err(Error::NotSymmetric)?;
-        let seed = if let Mode::Fingerprints { seed } = settings.mode { seed } else { 0 };
-        let mut reductions = settings.reductions.possible_for(system, properties.facts().reads_states);
-        // Each process knows other actor states, so they could disagree about the premises.
-        reductions.term_order &= settings.cluster.is_none();
-        let model = TypedModel::<Erased<S>>::new(
-            system,
-            self.rewrites.as_ref(),
-            properties,
-            (group, reductions),
-            seed,
-        );
-        let mut numbered = search(settings, model.machine())?;
-        if numbered.limit.is_none() {
-            let began = Instant::now();
-            numbered.premise_pairs = model.audit_other_terms(numbered.progress.states, settings.threads);
-            model.tables.error().map_or(Ok(()), Err)?;
-            numbered.progress.elapsed += began.elapsed();
-        }
-        let mut report = numbered.report(&model, &|property, guide| self.find_again(property, guide))?;
-        report.find_unchecked(system);
-        Ok(report)
-    }
-
-    /// Searches without reductions for the violation of a property, or for a panic, near the path on which a reduced
-    /// search has found it. `guide` has the actions of that path. Returns those of the new one.
-    fn find_again(&self, property: &str, guide: Vec<Action<S>>) -> Result<Vec<Action<S>>, Error> {
-        let (system, Settings { threads, max_memory, .. }) = (self.system, &self.settings);
-        // An interrupt must not lose a violation that is found already.
-        let (threads, max_memory) = (*threads, *max_memory);
-        let max_states = Some(FIND_AGAIN_STATES_MAX);
-        let settings = Settings { threads, max_states, max_memory, ..Settings::default() };
-        let wanted = system.properties().into_iter().filter(|other| other.name == property);
-        let properties = Properties::new(wanted.map(Property::erased).collect())?;
-        let unreduced = (vec![Permutation::identity(system.model().actors.len())], Reductions::default());
-        let mut model = TypedModel::<Erased<S>>::new(system, None, properties, unreduced, 0);
-        model.guide = Some(guide);
-        // If there is a property, it has the first index. Otherwise a panic has.
-        let found =
-            search(&settings, model.machine())?.discoveries.into_iter().find(|found| found.property == 0);
-        let missed =
-            || Error::Unconfirmed(format!("`{property}` was not violated again without the reductions"));
-        model.actions(&found.ok_or_else(missed)?.path, 0)
+    /// Returns the names and kinds of the properties to check.
+    pub(crate) fn claims(&self) -> Vec<(&'static str, Claim)> {
+        let all = S::claims(self.system).into_iter().chain(self.goals.iter().map(|goal| (goal.0, goal.1)));
+        all.filter(|(_, claim)| !self.settings.is_safety_only || !claim.needs_graph()).collect()
     }
 }
 
 impl Settings<'_> {
-    /// Returns an error if the settings contradict each other.
-    fn check(&self) -> Result<(), Error> {
+    /// Returns an error if the settings contradict each other, or a property.
+    fn check(&self, claims: &[(&'static str, Claim)]) -> Result<(), Error> {
+        if let Some((name, _)) = claims.iter().find(|(_, claim)| claim.needs_graph())
+            && (self.spill.is_some() || self.cluster.is_some() || self.walks.is_some())
+        {
+            return Err(Error::NeedsGraph(name));
+        }
         let is_exact = self.mode == Mode::Exact;
         if self.cluster.is_some() && is_exact {
             return Err(Error::Cluster("requires `Mode::Fingerprints`".into()));
@@ -251,24 +283,3 @@ impl Settings<'_> {
         Ok(())
     }
 }
-
-fn search(settings: &Settings, machine: Machine) -> Result<Numbered, Error> {
-    // The width of a state is a compile-time constant, so that copying and comparing one takes a few instructions.
-    match machine.actors {
-        0..=3 => run::<4>(settings, machine),
-        4 | 5 => run::<6>(settings, machine),
-        6 | 7 => run::<8>(settings, machine),
-        _ => run::<16>(settings, machine),
-    }
-}
-
-fn run<const W: usize>(settings: &Settings, machine: Machine) -> Result<Numbered, Error> {
-    let search = Search::<W>::new(settings, machine);
-    #[cfg(feature = "distributed")]
-    if let Some(cluster) = &settings.cluster {
-        return search.run_in(cluster);
-    }
-    search.run()
-}
-
-const _: () = assert!(ACTORS_MAX == 15);

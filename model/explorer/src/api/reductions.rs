@@ -10,7 +10,8 @@ use crate::api::system::System;
 /// Reductions that change the paths of a search, and therefore its counts. None is used by default.
 ///
 /// They need a duplicating network without explicit losses, and a system without a boundary, a history, a
-/// [last message](System::remembers_last_message) or a property of whole states. Otherwise they are not used:
+/// [last message](System::remembers_last_message) or a property of whole states or of liveness.
+/// Otherwise they are not used:
 /// [`Report::reductions`](crate::Report::reductions) says which were.
 ///
 /// A violation is reported only after it was found again without them, near the path on which they found it. That

@@ -5,8 +5,10 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use stateright::Expectation;
 
+use crate::api::explorer::Explorable;
+use crate::api::growth::Growth;
 use crate::api::reductions::Reductions;
-use crate::api::system::{Discovery, Reads, System};
+use crate::api::system::{Reads, System};
 
 /// Reason why an exploration ended before it had visited every state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,6 +26,75 @@ pub enum Limit {
     Interrupt,
     /// Found a violation. The level in which it was found was completed.
     Violation,
+    /// Took all [random walks](crate::Explorer::random_walks).
+    Walks,
+}
+
+/// What a property says about its condition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Claim {
+    /// It holds in every state.
+    Always,
+    /// It holds in at least one state.
+    Sometimes,
+    /// Every fair execution reaches it.
+    Eventually,
+    /// It can be reached from every state.
+    AlwaysReachable,
+    /// It holds wherever an execution can end.
+    NoDeadlock,
+}
+
+impl Claim {
+    pub(crate) fn of(expectation: &Expectation) -> Claim {
+        match expectation {
+            Expectation::Always => Claim::Always,
+            Expectation::Sometimes => Claim::Sometimes,
+            Expectation::Eventually => Claim::Eventually,
+        }
+    }
+
+    pub(crate) fn needs_graph(self) -> bool {
+        !matches!(self, Claim::Always | Claim::Sometimes)
+    }
+}
+
+/// A property that is violated, or a `sometimes` property that is reached.
+#[non_exhaustive]
+pub struct Discovery<S: Explorable> {
+    /// Name of the property, or [`PANIC`] if the model's code panicked.
+    pub property: &'static str,
+    /// False for a `sometimes` property.
+    pub is_violation: bool,
+    /// Index of the path's first state among the model's initial states.
+    pub initial: usize,
+    /// Actions from the initial state on. Empty if the discovery is in the initial state.
+    ///
+    /// With [`Reductions`], the path to a `sometimes` property lacks the steps that they take by themselves.
+    pub path: Vec<S::Action>,
+    /// True if no path is shorter. That is not known for liveness, random walks and reductions.
+    pub is_shortest: bool,
+    /// What follows the path.
+    pub ending: Ending,
+    /// Panic message, if the model's code panicked. `None` for a property.
+    pub message: Option<String>,
+}
+
+/// What follows the path to a [`Discovery`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Ending {
+    /// Anything: the last state or step is the discovery.
+    #[default]
+    Open,
+    /// Nothing: no step is possible, or only steps that need never happen.
+    Stop,
+    /// Only states from which the condition cannot be reached.
+    Trap,
+    /// The end of the path, again and again. Such a counterexample is called a *lasso*.
+    Loop {
+        /// Index of the first action that repeats.
+        start: usize,
+    },
 }
 
 /// Progress of an exploration.
@@ -144,7 +215,9 @@ impl SharedLevel {
 }
 
 /// Result of an exploration.
-pub struct Report<S: System> {
+pub struct Report<S: Explorable> {
+    /// Names and kinds of the properties that were checked.
+    pub properties: Vec<(&'static str, Claim)>,
     /// Final counts.
     pub progress: Progress,
     /// Number of states that a search without symmetry reduction finds. Equal to [`Progress::states`] if there is no
@@ -166,6 +239,11 @@ pub struct Report<S: System> {
     /// Names of the `always` properties that were given no data, and so could not be violated: their
     /// [precondition](System::preconditions) was not reached, or there was no pair, step or message to read.
     pub unchecked: Vec<&'static str>,
+    /// Liveness properties that are neither violated nor proved, because a bound or a limit cut off paths before they
+    /// reached the condition. Each has the number of these paths. Paths that end in the same state count as one.
+    pub cut_off: Vec<(&'static str, usize)>,
+    /// Fields that kept growing, if the exploration ran out of time, memory or states, or was interrupted.
+    pub growing: Vec<Growth>,
     /// Counts for each level.
     pub levels: Vec<Level>,
     /// Counts for each kind of action.
@@ -181,13 +259,13 @@ pub struct Report<S: System> {
     pub distribution: Option<Distribution>,
 }
 
-impl<S: System> Report<S> {
+impl<S: Explorable> Report<S> {
     /// Returns whether every reachable state was visited.
     pub fn is_complete(&self) -> bool {
         self.limit.is_none()
     }
 
-    /// Returns the counterexample of an `always` property or the example of a `sometimes` property, if one was found.
+    /// Returns the counterexample of a property, or the example of a `sometimes` property, if one was found.
     pub fn discovery(&self, property: &str) -> Option<&Discovery<S>> {
         self.discoveries.iter().find(|discovery| discovery.property == property)
     }
@@ -196,10 +274,13 @@ impl<S: System> Report<S> {
     pub fn violations(&self) -> impl Iterator<Item = &Discovery<S>> {
         self.discoveries.iter().filter(|discovery| discovery.is_violation)
     }
+}
 
-    /// Sets [`Report::unchecked`], and removes the reached preconditions from the discoveries.
+impl<S: System> Report<S> {
+    /// Sets [`Report::unchecked`], and removes the preconditions from the properties and the discoveries.
     pub(crate) fn find_unchecked(&mut self, system: &S) {
         let preconditions = system.preconditions();
+        self.properties.truncate(self.properties.len() - preconditions.len());
         for property in
             system.properties().iter().filter(|property| property.expectation == Expectation::Always)
         {

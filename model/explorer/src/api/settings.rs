@@ -1,17 +1,24 @@
 //! The settings of an exploration.
 
+use std::io::Write;
 use std::path::PathBuf;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use crate::api::reductions::Reductions;
-use crate::api::report::Progress;
+use crate::api::report::{Limit, Progress};
+use crate::platform::Instant;
+use crate::watchdog::Watchdog;
+
+/// Time after which a terminal shows the progress.
+const QUIET_TIME: Duration = Duration::from_secs(1);
 
 /// Callback that receives the progress of an exploration.
 type ProgressCallback<'a> = Box<dyn Fn(&Progress) + Sync + 'a>;
 
 /// Settings that the methods of [`Explorer`](crate::Explorer) change.
 #[derive(Default)]
+#[expect(clippy::struct_excessive_bools, reason = "independent options")]
 pub(crate) struct Settings<'a> {
     pub threads: usize,
     pub mode: Mode,
@@ -21,6 +28,8 @@ pub(crate) struct Settings<'a> {
     pub max_states: Option<u64>,
     pub max_depth: Option<u32>,
     pub max_memory: Option<usize>,
+    /// Limit of the whole process, in bytes. Unlike `max_memory`, it covers what states own on the heap.
+    pub max_resident: Option<u64>,
     pub timeout: Option<Duration>,
     pub interrupt: Option<&'a AtomicBool>,
     pub checkpoint: Option<(PathBuf, Duration)>,
@@ -28,9 +37,56 @@ pub(crate) struct Settings<'a> {
     pub spill: Option<Spill>,
     pub cluster: Option<Cluster>,
     pub on_progress: Option<ProgressCallback<'a>>,
+    /// True if progress is shown on standard error, unless there is a callback.
+    pub has_terminal: bool,
+    /// True while the terminal shows a line of progress.
+    pub has_line: AtomicBool,
+    pub is_safety_only: bool,
+    /// Number of random walks and their seed, if they replace the search.
+    pub walks: Option<(u64, u64)>,
+    pub watchdog: Watchdog,
 }
 
-/// Method to decide whether two states are equal.
+impl Settings<'_> {
+    /// Returns the seed of the fingerprints.
+    pub fn seed(&self) -> u64 {
+        if let Mode::Fingerprints { seed } = self.mode { seed } else { 0 }
+    }
+
+    /// Returns the limit that is reached, if any, apart from depth and memory.
+    pub fn reached_limit(&self, start: Instant, states: u64) -> Option<Limit> {
+        let limits = [
+            (Limit::Interrupt, self.interrupt.is_some_and(|flag| flag.load(Ordering::Relaxed))),
+            (Limit::Time, self.timeout.is_some_and(|max| start.elapsed() >= max)),
+            (Limit::States, self.max_states.is_some_and(|max| states >= max)),
+        ];
+        limits.into_iter().find_map(|(limit, is_reached)| is_reached.then_some(limit))
+    }
+
+    /// Reports the progress.
+    pub fn show(&self, progress: &Progress) {
+        if let Some(report) = &self.on_progress {
+            report(progress);
+        } else if self.has_terminal && progress.elapsed >= QUIET_TIME {
+            let Progress { states, depth, elapsed, .. } = progress;
+            let mebibytes = crate::memory::current().max(progress.bytes as u64) >> 20;
+            let (rate, seconds) = (progress.rate(), elapsed.as_secs());
+            let line =
+                format!("\r{states} states · {rate}/s · depth {depth} · {mebibytes} MiB · {seconds} s\x1b[K");
+            self.has_line.store(std::io::stderr().write_all(line.as_bytes()).is_ok(), Ordering::Relaxed);
+        }
+    }
+
+    /// Removes the progress from the terminal.
+    pub fn hide_progress(&self) {
+        if self.has_line.swap(false, Ordering::Relaxed) {
+            let _ = std::io::stderr().write_all(b"\r\x1b[K");
+        }
+    }
+}
+
+/// Method to decide whether two states are equal. Plain models always use fingerprints. For actors, liveness properties
+/// imply `Exact`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Mode {

@@ -13,7 +13,7 @@ use crate::api::system::{Msg, Random, State, Storage, System, Timer};
 type Rename<T> = fn(&T, &Permutation) -> T;
 
 /// A symmetry group and the functions that rename each part of a state. They replace those of the [`System`].
-pub(crate) struct Rewrites<A: Actor, H> {
+pub struct Rewrites<A: Actor, H> {
     pub group: Vec<Permutation>,
     pub state: Rename<A::State>,
     pub message: Rename<A::Msg>,
@@ -82,7 +82,7 @@ where
     pub fn interchangeable(mut self, range: Range<usize>) -> Self {
         let actors = self.system.model().actors.len();
         assert!(range.end <= actors, "the range {range:?} exceeds the {actors} actors");
-        self.rewrites = Some(Rewrites {
+        self.symmetry = Some(Rewrites {
             group: Permutation::all_of(range, actors),
             state: rewrite,
             message: rewrite,

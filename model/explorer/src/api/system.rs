@@ -11,6 +11,7 @@ use stateright::actor::{Actor, ActorModel, ActorModelAction, ActorModelState, En
 
 use crate::api::error::Error;
 use crate::api::reductions::Terms;
+use crate::api::report::{Claim, Discovery};
 use crate::api::symmetry::Permutation;
 
 /// Message type of a system.
@@ -39,6 +40,9 @@ pub(crate) type Erased<'a, S> = dyn System<Actor = <S as System>::Actor, Config 
 /// To explore faster, wrap the model in a type of your own and override some of the methods below. They are
 /// independent of each other: declare what your properties read, bound how often something may happen, name messages
 /// that can be discarded, or name actors that are interchangeable.
+#[diagnostic::on_unimplemented(
+    note = "for a `Model` that is not an `ActorModel`, call `explore_model` instead of `explore`"
+)]
 pub trait System: Sync {
     /// Actor type.
     type Actor: Actor<
@@ -140,6 +144,12 @@ pub trait System: Sync {
     /// they refer to no actor.
     fn permute_spent(&self, spent: &[u32], _by: &Permutation) -> Vec<u32> {
         spent.to_vec()
+    }
+
+    /// Returns whether an action is a fault, which need never happen: see [`Explorer::fairness`](crate::Explorer::fairness).
+    /// By default, losses and crashes are.
+    fn is_fault(&self, action: &Action<Self>) -> bool {
+        matches!(action, ActorModelAction::Drop(_) | ActorModelAction::Crash(_))
     }
 
     /// Returns the names of the kinds of actions, for [`Report::coverage`](crate::Report::coverage).
@@ -274,12 +284,18 @@ where
 /// A condition that must always hold, or that must be reachable.
 pub struct Property<S: System + ?Sized> {
     /// [`Expectation::Always`] if the condition must hold in every state, or [`Expectation::Sometimes`] if it must hold
-    /// in at least one. [`Expectation::Eventually`] is rejected: see [`Error::Eventually`](crate::Error::Eventually).
+    /// in at least one. [`Expectation::Eventually`] if it must hold in at least one of every fair execution.
     pub expectation: Expectation,
     /// Name, as it appears in the report.
     pub name: &'static str,
     /// The condition, and what it reads.
     pub reads: Reads<S>,
+}
+
+impl<S: System + ?Sized> Property<S> {
+    pub(crate) fn claim(&self) -> (&'static str, Claim) {
+        (self.name, Claim::of(&self.expectation))
+    }
 }
 
 impl<S: System> Property<S> {
@@ -295,23 +311,6 @@ impl<S: System> Property<S> {
         };
         Property { expectation: self.expectation, name: self.name, reads }
     }
-}
-
-/// A property with something to report: an `always` property that is violated, or a `sometimes` property that is
-/// reached.
-#[non_exhaustive]
-pub struct Discovery<S: System> {
-    /// Name of the property, or [`PANIC`](crate::PANIC) if the model's code panicked.
-    pub property: &'static str,
-    /// True if an `always` property is violated.
-    pub is_violation: bool,
-    /// Actions on a shortest path from the initial state. Empty if the discovery is in the initial state.
-    ///
-    /// With [`Reductions`](crate::Reductions), the path to a violation may be longer. That to a `sometimes` property lacks
-    /// the steps that they take by themselves.
-    pub path: Vec<Action<S>>,
-    /// Panic message, if the model's code panicked. `None` for a property.
-    pub message: Option<String>,
 }
 
 /// Condition on a whole state, with the signature that stateright uses.
@@ -336,7 +335,7 @@ pub type OfHistory<S> = Box<dyn Fn(&<S as System>::History) -> bool + Send + Syn
 /// The condition of a property, by what it reads.
 ///
 /// With [`Expectation::Always`] the condition must hold for every actor, pair, step or message. With
-/// [`Expectation::Sometimes`] one is enough.
+/// the other expectations, one is enough.
 pub enum Reads<S: System + ?Sized> {
     /// The whole state, including the network.
     State(Condition<S>),

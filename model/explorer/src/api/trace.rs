@@ -3,7 +3,9 @@
 use raftlab_viewer::stream::{Badge, Event, Kind, Mark, Message, SCHEMA, Stream, Violation};
 use stateright::actor::{ActorModelAction, Envelope, Id};
 
-use crate::api::system::{Action, Discovery, Erased, Msg, System};
+use crate::api::explorer::Explorable;
+use crate::api::report::{Discovery, Ending};
+use crate::api::system::{Action, Msg, System};
 use crate::compile::global::actor_index;
 use crate::compile::inbox::{NetworkKind, envelopes};
 use crate::compile::local::{self, Local};
@@ -12,55 +14,78 @@ use crate::panics::catch;
 /// Maximum number of characters in the label of a message.
 const LABEL_CHARS: usize = 16;
 
-impl<S: System> Discovery<S> {
+impl<S: Explorable> Discovery<S> {
     /// Returns a self-contained web page that shows the path step by step.
-    pub fn page(&self, system: &S) -> String {
-        raftlab_viewer::page(&self.stream(system))
+    pub fn page(&self, model: &S::Model) -> String {
+        raftlab_viewer::page(&self.stream(model))
     }
 
     /// Returns the path as a stream of events, for [`raftlab_viewer`] and other programs.
-    pub fn stream(&self, system: &S) -> Stream {
-        let system: &Erased<S> = system;
-        let mut replay = Replay { system, locals: Vec::new(), flights: Vec::new(), sent: 0 };
-        let mut in_flight: Vec<Message> =
-            envelopes(&system.model().init_network).into_iter().map(|first| replay.send(first)).collect();
-        for actor in 0..system.model().actors.len() {
-            let (local, sent) = Local::start(system, actor);
-            replay.locals.push(local);
-            in_flight.extend(sent.into_iter().map(|first| replay.send(first)));
-        }
-        let name = |actor: usize| system.name(Id::from(actor));
-        let initial =
-            replay.locals.iter().map(|local| (name(local.actor), system.show(&local.state))).collect();
-        let mut events: Vec<Event> =
-            (1..).zip(&self.path).map(|(at, action)| replay.step(at, action)).collect();
-        let what = if self.is_violation { "is violated" } else { "is reached" };
-        let steps =
-            if self.path.len() == 1 { "1 step".to_string() } else { format!("{} steps", self.path.len()) };
-        if let Some(last) = events.last_mut().filter(|_| self.is_violation) {
+    pub fn stream(&self, model: &S::Model) -> Stream {
+        let mut stream = S::events(model, self);
+        if let Some(last) = stream.events.last_mut().filter(|_| self.is_violation) {
             last.mark = Some(Mark::Violation);
             last.violation = Some(Violation {
                 property: self.property.to_string(),
-                text: self.message.clone().unwrap_or_default(),
+                text: self.explanation().unwrap_or_default(),
                 servers: last.server.iter().cloned().collect(),
             });
         }
+        let why =
+            self.explanation().filter(|_| self.ending != Ending::Open).map(|why| format!("Then {why}."));
+        let shortest = self.is_shortest.then(|| "No execution is shorter.".to_string());
         Stream {
             schema: SCHEMA.to_string(),
             title: self.property.to_string(),
-            summary: vec![
-                format!("“{}” {what} after {steps}", self.property),
-                "No execution is shorter.".to_string(),
-            ],
+            summary: [format!("“{}” {}", self.property, self.outcome())]
+                .into_iter()
+                .chain(why)
+                .chain(shortest)
+                .collect(),
             verdict: self
                 .is_violation
                 .then(|| Badge { name: raftlab_viewer::Verdict::Violated, text: self.property.to_string() }),
-            servers: (0..replay.locals.len()).map(name).collect(),
-            initial,
-            in_flight,
-            events,
-            ..Stream::default()
+            loop_start: if let Ending::Loop { start } = self.ending { Some(start) } else { None },
+            ..stream
         }
+    }
+
+    /// Returns words such as "is violated after 3 steps".
+    pub(super) fn outcome(&self) -> String {
+        let what = if self.is_violation { "is violated" } else { "is reached" };
+        format!("{what} after {} step{}", self.path.len(), if self.path.len() == 1 { "" } else { "s" })
+    }
+
+    /// Returns what follows the path, or the message of its panic.
+    pub(super) fn explanation(&self) -> Option<String> {
+        let last = self.path.len();
+        Some(match self.ending {
+            Ending::Open => self.message.clone()?,
+            Ending::Stop => "nothing more has to happen".to_string(),
+            Ending::Trap => "it can no longer be reached".to_string(),
+            Ending::Loop { start } if start + 1 == last => format!("step {last} can repeat forever"),
+            Ending::Loop { start } => format!("steps {} to {last} can repeat forever", start + 1),
+        })
+    }
+}
+
+/// Returns a stream with only the states and events of a path.
+pub(super) fn of_actors<S: System + ?Sized>(system: &S, path: &[Action<S>]) -> Stream {
+    let mut replay = Replay { system, locals: Vec::new(), flights: Vec::new(), sent: 0 };
+    let mut in_flight: Vec<Message> =
+        envelopes(&system.model().init_network).into_iter().map(|first| replay.send(first)).collect();
+    for actor in 0..system.model().actors.len() {
+        let (local, sent) = Local::start(system, actor);
+        replay.locals.push(local);
+        in_flight.extend(sent.into_iter().map(|first| replay.send(first)));
+    }
+    let name = |actor: usize| system.name(Id::from(actor));
+    Stream {
+        servers: (0..replay.locals.len()).map(name).collect(),
+        initial: replay.locals.iter().map(|local| (name(local.actor), system.show(&local.state))).collect(),
+        in_flight,
+        events: (1..).zip(path).map(|(at, action)| replay.step(at, action)).collect(),
+        ..Stream::default()
     }
 }
 

@@ -6,6 +6,7 @@ use crate::api::system::{Action, System};
 use crate::compile::machine::Machine;
 use crate::compile::typed::TypedModel;
 use crate::search::candidate::StepId;
+use crate::search::liveness::UNFAIR;
 
 impl<S: System + ?Sized> TypedModel<'_, S> {
     /// Returns the stateright action of the step `via` from `state`.
@@ -30,6 +31,14 @@ impl Machine<'_> {
             return self.losses(state[self.actors])[via.step()].2;
         }
         self.reaction(self.row(state[via.actor()]).steps[via.step()].reaction()).kind
+    }
+
+    /// Returns the fairness class of the step `via` from `state`.
+    pub fn class(&self, state: &[u32], via: StepId) -> u32 {
+        if via.actor() == self.actors {
+            return UNFAIR;
+        }
+        self.reaction(self.row(state[via.actor()]).steps[via.step()].reaction()).class
     }
 
     /// Returns every step from `state`, with the next state.

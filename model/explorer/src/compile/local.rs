@@ -14,6 +14,7 @@ use stateright::actor::{
 use crate::api::system::{Action, Msg, Random, State, Storage, System, Timer};
 use crate::store::hash::{Domain, content_hash};
 use crate::store::lanes::Lanes;
+use crate::watchdog::{Call, during};
 
 /// The complete state of one actor, including what stateright stores for it.
 pub(crate) struct Local<S: System + ?Sized> {
@@ -124,7 +125,8 @@ impl<S: System + ?Sized> Local<S> {
     /// Runs [`Actor::on_start`]. Returns the actor's initial state, and the messages that it sends.
     pub fn start(system: &S, actor: usize) -> Transition<S> {
         let mut out = Out::new();
-        let state = system.model().actors[actor].on_start(Id::from(actor), &None, &mut out);
+        let state =
+            during(Call::Start, || system.model().actors[actor].on_start(Id::from(actor), &None, &mut out));
         let mut local = Local {
             actor,
             state: Arc::new(state),
@@ -167,7 +169,7 @@ impl<S: System + ?Sized> Local<S> {
             Event::Drop(_) => {}
             Event::Deliver(_) => {
                 let Envelope { src, msg, .. } = envelope.filter(|_| !self.crashed)?;
-                actor.on_msg(id, &mut state, *src, msg.clone(), &mut out);
+                during(Call::Message, || actor.on_msg(id, &mut state, *src, msg.clone(), &mut out));
                 let is_ordered =
                     matches!(system.model().init_network, stateright::actor::Network::Ordered(_));
                 if is_no_op(&state, &out) && !is_ordered {
@@ -176,7 +178,7 @@ impl<S: System + ?Sized> Local<S> {
             }
             Event::Timeout(at) => {
                 let timer = &self.timers[at as usize];
-                actor.on_timeout(id, &mut state, timer, &mut out);
+                during(Call::Timer, || actor.on_timeout(id, &mut state, timer, &mut out));
                 if is_no_op_with_timer(&state, &out, timer) {
                     return None;
                 }
@@ -188,12 +190,12 @@ impl<S: System + ?Sized> Local<S> {
                 after.crashed = true;
             }
             Event::Recover => {
-                state = Cow::Owned(actor.on_start(id, &self.storage, &mut out));
+                state = Cow::Owned(during(Call::Start, || actor.on_start(id, &self.storage, &mut out)));
                 after.crashed = false;
             }
             Event::Choose(key, at) => {
                 let (key, choice) = self.choice(key, at);
-                actor.on_random(id, &mut state, choice, &mut out);
+                during(Call::Random, || actor.on_random(id, &mut state, choice, &mut out));
                 after.choices.remove(key);
             }
             Event::Enter(term) => {

@@ -103,8 +103,8 @@ pub(crate) trait Code: Sync {
 
 /// Evaluator of conditions on whole states: properties, and the model's boundary.
 pub(crate) trait WholeStates: Send + Sync {
-    /// Evaluates the properties that read whole states. Returns the violated or reached ones as a bit set.
-    fn findings(&mut self, state: &[u32]) -> u32;
+    /// Evaluates the properties that read whole states, except the `skipped`. Returns the violated or reached ones.
+    fn findings(&mut self, state: &[u32], skipped: u64) -> u32;
 
     /// Returns whether the state is within the model's boundary.
     fn is_within(&mut self, state: &[u32]) -> bool;
@@ -171,7 +171,7 @@ pub(crate) struct Tables {
     /// Number of words in all inboxes, for [`Machine::bytes`].
     pub inbox_words: AtomicU64,
     /// First error that was found in the model.
-    error: OnceLock<Error>,
+    pub error: OnceLock<Error>,
 }
 
 impl Deref for Machine<'_> {

@@ -10,19 +10,26 @@ use stateright::Expectation;
 use stateright::actor::{Envelope, Id};
 
 use crate::api::error::{Error, PROPERTIES_MAX};
+use crate::api::report::Claim;
 use crate::api::system::{Msg, Property, Reads, State, System};
 use crate::compile::inbox::borrowed;
+use crate::watchdog::{self, Call};
 
 /// All properties of a model.
 pub(crate) struct Properties<S: System + ?Sized> {
     pub list: Vec<Property<S>>,
+    pub facts: PropertyList,
 }
 
 /// Facts about the properties that the search needs. Unlike [`Properties`], they do not depend on the model's types.
+#[derive(Clone, Default)]
 pub(crate) struct PropertyList {
+    pub claims: Vec<(&'static str, Claim)>,
     pub count: usize,
     /// Bit set of the properties with [`Expectation::Always`].
-    pub always: u32,
+    pub always: u64,
+    /// Bit set of the properties that are decided on the state graph. Their finding is that a state meets the goal.
+    pub goals: u64,
     /// True if a property reads pairs of actors.
     pub reads_pairs: bool,
     /// True if a property reads the states of all actors together, without the network.
@@ -31,32 +38,53 @@ pub(crate) struct PropertyList {
     pub reads_states: bool,
 }
 
-impl<S: System + ?Sized> Properties<S> {
-    /// Returns an error if these properties cannot be checked.
-    pub fn new(list: Vec<Property<S>>) -> Result<Properties<S>, Error> {
-        match list.iter().find(|property| property.expectation == Expectation::Eventually) {
-            Some(property) => Err(Error::Eventually(property.name)),
-            None if list.len() > PROPERTIES_MAX => Err(Error::TooManyProperties(list.len())),
-            None => Ok(Properties { list }),
+impl PropertyList {
+    /// Returns an error if there are more than `max` properties.
+    pub fn new(claims: Vec<(&'static str, Claim)>, max: usize) -> Result<PropertyList, Error> {
+        let count = claims.len();
+        if count > max {
+            return Err(Error::TooManyProperties(count));
         }
+        let bits = |is: fn(Claim) -> bool| {
+            claims.iter().rfold(0, |bits, (_, claim)| bits << 1 | u64::from(is(*claim)))
+        };
+        let (always, goals) = (bits(|claim| claim == Claim::Always), bits(Claim::needs_graph));
+        Ok(PropertyList { claims, count, always, goals, ..PropertyList::default() })
     }
+}
 
-    /// Returns the facts about the properties that the search needs.
-    pub fn facts(&self) -> PropertyList {
-        PropertyList {
-            count: self.list.len(),
-            always: self.findings(|_, reported| !reported),
-            reads_pairs: self.findings(|reads, _| matches!(reads, Reads::Pair(_))) != 0,
-            reads_all: self.findings(|reads, _| matches!(reads, Reads::All(_))) != 0,
-            reads_states: self.findings(|reads, _| matches!(reads, Reads::State(_))) != 0,
+impl<S: System + ?Sized> Properties<S> {
+    /// Returns an error if these properties cannot be checked. `claims` replace the expectations of the first ones.
+    pub fn new(
+        list: Vec<Property<S>>,
+        mut claims: Vec<(&'static str, Claim)>,
+    ) -> Result<Properties<S>, Error> {
+        let mut goals = list.iter().filter(|property| property.expectation == Expectation::Eventually);
+        if let Some(goal) = goals.find(|goal| matches!(goal.reads, Reads::Step(_) | Reads::Message(_))) {
+            return Err(Error::Eventually(goal.name));
         }
+        claims.extend(list[claims.len()..].iter().map(Property::claim));
+        let facts = PropertyList {
+            reads_pairs: list.iter().any(|property| matches!(property.reads, Reads::Pair(_))),
+            reads_all: list.iter().any(|property| matches!(property.reads, Reads::All(_))),
+            reads_states: list.iter().any(|property| matches!(property.reads, Reads::State(_))),
+            ..PropertyList::new(claims, PROPERTIES_MAX)?
+        };
+        Ok(Properties { list, facts })
     }
 
     /// Returns the properties for which `is_found` holds, as a bit set. It gets a property's condition, and the result
     /// of that condition that must be reported: false for `always`, true for `sometimes`.
     pub fn findings(&self, is_found: impl Fn(&Reads<S>, bool) -> bool) -> u32 {
-        self.list.iter().enumerate().fold(0, |bits, (at, property)| {
-            bits | u32::from(is_found(&property.reads, property.expectation != Expectation::Always)) << at
+        self.findings_except(0, is_found)
+    }
+
+    /// Returns the same as `findings`, without evaluating the properties in the bit set `skipped`.
+    pub fn findings_except(&self, skipped: u64, is_found: impl Fn(&Reads<S>, bool) -> bool) -> u32 {
+        let open = self.list.iter().enumerate().filter(|(at, _)| skipped >> at & 1 == 0);
+        open.fold(0, |bits, (at, property)| {
+            let evaluate = || is_found(&property.reads, property.expectation != Expectation::Always);
+            bits | u32::from(watchdog::during(Call::Property(at), evaluate)) << at
         })
     }
 

@@ -5,15 +5,17 @@
 //! model.
 
 mod audit;
+mod direct;
 mod state_builder;
 mod term_order;
 
-use std::mem::discriminant;
+use std::fmt::Debug;
 use std::sync::{Arc, OnceLock};
 
 use stateright::actor::{ActorModelAction, Envelope, Id, Network};
 
 use self::state_builder::StateBuilder;
+use crate::api::explorer::Fairness;
 use crate::api::reductions::Reductions;
 use crate::api::symmetric::Rewrites;
 use crate::api::symmetry::Permutation;
@@ -24,6 +26,7 @@ use crate::compile::local::{Event, KnownEnvelope, KnownLocal, Local, Origin, Tra
 use crate::compile::machine::{Code, Machine, NOT_AFFORDABLE, Reaction, ReactionResult, Tables, WholeStates};
 use crate::compile::property::Properties;
 use crate::compile::sort::sort_short;
+use crate::search::liveness::{UNFAIR, class_number};
 use crate::store::chunks::Chunks;
 use crate::store::hash::{Domain, content_hash};
 use crate::store::lanes::Lanes;
@@ -39,6 +42,8 @@ pub(crate) struct TypedModel<'a, S: System + ?Sized> {
     pub tables: Tables,
     /// The only actions to take, besides deliveries that raise a term. `None` to take all.
     pub guide: Option<Vec<Action<S>>>,
+    /// The declared fairness. `None` for the default.
+    pub fairness: Option<&'a Fairness<'a, Action<S>>>,
     budgets: Vec<u32>,
     locals: Values<Local<S>>,
     envelopes: Values<Envelope<Msg<S>>>,
@@ -54,8 +59,9 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
         seed: u64,
     ) -> TypedModel<'a, S> {
         TypedModel {
-            tables: Tables::new(system, properties.facts(), reductions, seed),
+            tables: Tables::new(system, properties.facts.clone(), reductions, seed),
             guide: None,
+            fairness: None,
             budgets: system.budgets(),
             system,
             rewrites,
@@ -235,6 +241,35 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
         self.guide.as_ref().is_none_or(|guide| guide.contains(action) || raises_term())
     }
 
+    /// Returns the fairness class of an action.
+    fn class(&self, action: &Action<S>) -> u32 {
+        match (self.fairness, action) {
+            _ if self.tables.properties.goals == 0 => UNFAIR,
+            (Some(class), _) => class(action),
+            _ if self.system.is_fault(action) => UNFAIR,
+            (_, ActorModelAction::SelectRandom { actor, key, .. }) => {
+                class_number(Some(("choice", actor, key)))
+            }
+            _ => class_number(Some(action)),
+        }
+    }
+
+    /// Calls `each` with the name and the value of each part of a state.
+    pub fn visit_parts(&self, state: &[u32], each: &mut dyn FnMut(&str, &dyn Debug)) {
+        let tables = &self.tables;
+        for cell in state[..tables.actors].iter().map(|&cell| tables.cells.get(cell)) {
+            let local = self.local(cell.local);
+            each("state", &local.state);
+            each("timers", &local.timers);
+            each("storage", &local.storage);
+            each(
+                "messages",
+                &tables.messages(cell).iter().map(|&at| &self.envelope(at).msg).collect::<Vec<_>>(),
+            );
+        }
+        each("history", self.history(state[tables.actors]));
+    }
+
     pub fn envelope_of(&self, event: Event) -> Option<&Envelope<Msg<S>>> {
         event.envelope().map(|at| self.envelope(at))
     }
@@ -299,10 +334,7 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
     fn identity(&self) -> u128 {
         let (system, tables, initial) = (self.system, &self.tables, self.initial());
         let keys: Vec<u128> = initial[..tables.actors].iter().map(|&cell| tables.cells.key(cell)).collect();
-        let properties = self.properties.list.iter();
-        let properties: Vec<_> =
-            properties.map(|property| (property.name, discriminant(&property.expectation))).collect();
-        let names = (properties, tables.kinds);
+        let names = (&tables.properties.claims, tables.kinds, self.fairness.is_some());
         // This fingerprint depends on the seed. Fingerprints with different seeds cannot be compared.
         let fingerprint = tables.global_fingerprint(initial[tables.actors]);
         let network = (tables.network as u8, tables.lossy, tables.remembers_last_message);
@@ -323,6 +355,7 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
         let mut reaction = Reaction {
             effect: 0,
             findings: 0,
+            class: self.class(&action),
             kind: narrow(self.system.kind(&action)),
             cause: self.system.cause(&action).map(narrow),
             is_crash: event == Event::Crash,

@@ -10,13 +10,14 @@ use std::collections::HashMap;
 use std::collections::hash_map::Entry::{Occupied, Vacant};
 
 use super::actor::{EventOf, happen};
-use super::execution::{History, Idle, Observation, Random, describe, execute};
+use super::execution::{History, Idle, Observation, describe, execute};
 use super::{Event, Node, Nodes};
 use crate::api::error::Error;
 use crate::api::system::show;
 use crate::compile::inbox::NetworkKind;
 use crate::compile::sort::sort_short;
 use crate::panics::{Print, catch};
+use crate::store::hash::Random;
 
 /// Number of random executions before each exploration.
 pub(super) const EXECUTIONS: u64 = 500;

@@ -8,7 +8,7 @@ use crate::api::error::Error;
 use crate::api::system::System;
 use crate::compile::inbox::NetworkKind;
 use crate::panics::{Print, catch};
-use crate::store::hash::mix;
+use crate::store::hash::Random;
 
 /// Maximum number of events in an execution.
 const EVENTS_MAX: usize = 100;
@@ -33,17 +33,6 @@ struct Flight<M> {
     message: M,
     /// True if [`Node::is_dead`] has returned true for the message at any time since it was sent.
     is_dead: bool,
-}
-
-/// Random numbers that are the same in every run.
-pub(super) struct Random(pub u64);
-
-impl Random {
-    /// Returns a number below `end`.
-    pub fn below(&mut self, end: usize) -> usize {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        usize::try_from(mix(self.0) % end as u64).expect("less than a usize")
-    }
 }
 
 /// Inputs without a visible effect, by the node's id and the hash of its view.

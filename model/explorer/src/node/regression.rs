@@ -6,7 +6,7 @@ use stateright::actor::{ActorModelAction, Network};
 
 use super::actor::{happen, number};
 use super::{Event, Node, Nodes};
-use crate::api::system::Discovery;
+use crate::api::report::Discovery;
 
 /// Source code of the helper function `message`, which is copied into generated tests.
 const MESSAGE: &str = "

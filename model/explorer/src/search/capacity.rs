@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use super::{Search, split};
 use crate::api::error::Error;
 use crate::api::report::Limit;
-use crate::search::worker::Worker;
+use crate::search::liveness::DECISION_BYTES;
 use crate::store::visited::Visited;
 
 /// Initial number of slots in the table of known states. Many threads need more: see [`min_slots`].
@@ -14,11 +14,13 @@ const INITIAL_SLOTS: usize = 1 << 15;
 /// Maximum number of entries that a thread inserts between two checks of how full the table is.
 const THREAD_MARGIN: usize = 1024;
 
-impl<const W: usize> Search<'_, W> {
+impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
     pub fn bytes(&self) -> usize {
         self.bytes_to_resolve()
             + self.bytes_of_threads
-            + self.machine.bytes()
+            + self.space.bytes()
+            + self.goals.bytes() / size_of::<u64>() * (size_of::<u64>() + DECISION_BYTES)
+            + size_of_val(&self.levels[..])
             + self.records.bytes()
             + Visited::bytes(self.visited.slots())
     }
@@ -38,7 +40,8 @@ impl<const W: usize> Search<'_, W> {
     /// Makes room for more states if the table is nearly full. Grows the table or moves it to disk. If neither is
     /// possible, stops the search with [`Limit::Memory`].
     pub fn make_room(&mut self) -> Result<(), Error> {
-        self.bytes_of_threads = self.workers.iter().map(Worker::bytes).sum();
+        self.bytes_of_threads =
+            self.workers.iter().map(|worker| worker.cache_bytes + worker.log.bytes()).sum();
         self.peak_bytes = self.peak_bytes.max(self.bytes());
         if self.has_room() {
             return Ok(());
@@ -91,16 +94,21 @@ impl<const W: usize> Search<'_, W> {
         }
     }
 
+    /// Returns the numbers of all states, level by level. Only for exact mode.
+    pub fn all_states(&self) -> Vec<Range<u32>> {
+        let now = self.workers.iter().flat_map(|worker| worker.cursor.assigned());
+        self.all.iter().cloned().chain(now).collect()
+    }
+
     /// Fills the empty table of known states again, from the states themselves. Only for exact mode, which stores them
     /// all.
     pub fn refill(&self) {
-        let now = self.workers.iter().flat_map(|worker| worker.cursor.assigned());
-        let ranges: Vec<Range<u32>> = self.all.iter().cloned().chain(now).collect();
-        let units = split(&ranges);
+        let units = split(&self.all_states());
         let next = AtomicUsize::new(0);
         let work = || {
+            let mut fingerprint = self.space.fingerprinter();
             while let Some(unit) = units.get(next.fetch_add(1, Ordering::Relaxed)) {
-                self.known().refill(self.machine, unit.clone());
+                self.known().refill(&mut fingerprint, unit.clone());
             }
         };
         std::thread::scope(|scope| {

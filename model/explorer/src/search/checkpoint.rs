@@ -7,19 +7,20 @@ use std::fs;
 use std::io;
 use std::ops::Range;
 use std::path::Path;
+use std::sync::atomic::Ordering;
 
-use self::binary::{Reader, Writer};
+pub(crate) use self::binary::{Reader, Writer};
 use super::Search;
 use crate::api::error::Error;
 use crate::platform::Instant;
 use crate::search::fingerprint::table_key;
 use crate::store::visited::Visited;
 
-const FORMAT: &str = "raftlab-explorer checkpoint 2";
+const FORMAT: &str = "raftlab-explorer checkpoint 3";
 /// Name of the file in the checkpoint directory.
 pub(crate) const FILE: &str = "checkpoint";
 
-impl<const W: usize> Search<'_, W> {
+impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
     /// Writes a checkpoint. `left` contains the states of the current level that are not yet expanded.
     ///
     /// The previous checkpoint is replaced only when the new one is complete.
@@ -46,11 +47,11 @@ impl<const W: usize> Search<'_, W> {
     fn write(&self, mut to: Writer, left: &[Range<u32>]) -> io::Result<()> {
         let worker = &self.workers[0];
         to.put(&FORMAT)?;
-        to.put(&(self.machine.code.identity(), self.exact, self.distribution.processes))?;
-        self.machine.save(&mut to)?;
+        to.put(&(self.space.identity(), self.exact, self.distribution.processes))?;
+        self.space.save(&mut to)?;
         to.put(&(left, &self.frontier, worker.cursor.assigned(), &self.all))?;
         to.put(&(self.depth, self.level_before, &self.levels, &self.first_depths, &self.distribution))?;
-        to.put(&(self.reported, self.initial, &self.found, &worker.found, &worker.tally))?;
+        to.put(&(self.reported, &self.found, &worker.found, &worker.tally))?;
         to.put(&(self.totals.counts(), self.totals.words(), self.records.numbers()))?;
         // Exact mode needs all states. Otherwise, those that are not yet expanded are enough.
         let old = if self.exact { self.all.clone() } else { [left, &self.frontier].concat() };
@@ -59,6 +60,11 @@ impl<const W: usize> Search<'_, W> {
         to.put_all((0..self.records.numbers()).map(|at| self.records.link_of(at)))?;
         // In exact mode, the table is rebuilt from the states.
         to.put_all(self.visited.words().take_while(|_| !self.exact).map(u64::to_le_bytes))?;
+        let with_goals =
+            self.all_states().into_iter().flatten().take_while(|_| self.facts.properties.goals != 0);
+        to.put_all(with_goals.map(|at| (at, self.goals.get(at).load(Ordering::Relaxed))))?;
+        to.put_all(self.workers.iter().flat_map(|worker| &worker.log.states))?;
+        to.put_all(self.workers.iter().flat_map(|worker| &worker.log.edges))?;
         to.finish()
     }
 
@@ -66,17 +72,17 @@ impl<const W: usize> Search<'_, W> {
         let ensure = |holds: bool, why: &str| if holds { Ok(()) } else { Err(io::Error::other(why)) };
         ensure(from.get::<String>()? == FORMAT, "not a checkpoint, or written by another version")?;
         let (identity, exact, processes): (u128, bool, usize) = from.get()?;
-        let is_same_model = identity == self.machine.code.identity();
+        let is_same_model = identity == self.space.identity();
         ensure(is_same_model, "made from another model, or with other budgets, symmetries or another seed")?;
         ensure(exact == self.exact, "made with another `Mode`")?;
         ensure(processes == self.distribution.processes, "made by another number of processes")?;
-        self.machine.restore(&mut from)?;
+        self.space.restore(&mut from)?;
         let worker = &mut self.workers[0];
         let (left, assigned);
         (left, self.frontier, assigned, self.all) = from.get()?;
         worker.cursor.add_assigned(assigned);
         (self.depth, self.level_before, self.levels, self.first_depths, self.distribution) = from.get()?;
-        (self.reported, self.initial, self.found, worker.found, worker.tally) = from.get()?;
+        (self.reported, self.found, worker.found, worker.tally) = from.get()?;
         let (counts, words, numbers) = from.get()?;
         self.totals.set(counts, words);
         self.records.number_from(numbers);
@@ -86,18 +92,19 @@ impl<const W: usize> Search<'_, W> {
             Ok(())
         })?;
         let mut at = 0;
-        from.get_all(|(parent, via)| {
+        from.get_each(|(parent, via)| {
             self.records.restore_link(at, parent, via);
             at += 1;
-            Ok(())
         })?;
         let slots = usize::try_from(words * 2).map_err(io::Error::other)?;
         self.visited = Visited::new(slots.max(self.visited.slots()));
-        from.get_all(|word| {
+        from.get_each(|word| {
             let word = u64::from_le_bytes(word);
             self.visited.put(table_key(word), word);
-            Ok(())
         })?;
+        from.get_each(|(at, goals)| self.goals.make(at).store(goals, Ordering::Relaxed))?;
+        from.get_each(|state| worker.log.states.push(state))?;
+        from.get_each(|edge| worker.log.edges.push(edge))?;
         if self.exact {
             self.refill();
         }

@@ -63,12 +63,21 @@ impl<'m> Evaluator<'m> {
         findings
     }
 
-    /// Evaluates the properties that read whole states. Returns the violated or reached ones as a bit set.
-    pub fn of_state(&mut self, state: &[u32]) -> u32 {
+    /// Returns the findings of a state in all properties that read actors or the history.
+    pub fn of_parts(&mut self, state: &[u32]) -> u32 {
+        let (machine, cells) = (self.machine, &state[..self.machine.actors]);
+        let findings = machine.globals.get(state[machine.actors]).findings | self.of_actors(cells, None);
+        cells
+            .iter()
+            .fold(findings, |all, &cell| all | machine.locals.get(machine.cells.get(cell).local).findings)
+    }
+
+    /// Evaluates the properties that read whole states, except the `skipped`. Returns the violated or reached ones.
+    pub fn of_state(&mut self, state: &[u32], skipped: u64) -> u32 {
         if !self.machine.properties.reads_states {
             return 0;
         }
-        catch(&mut self.panic, "a property", || self.whole_states.findings(state))
+        catch(&mut self.panic, "a property", || self.whole_states.findings(state, skipped))
     }
 
     /// Returns whether the state is within the model's boundary.

@@ -6,9 +6,10 @@
 
 use std::ops::Range;
 
-use crate::compile::machine::Machine;
-use crate::search::fingerprint::{OrbitFingerprints, table_key};
-use crate::store::records::{Records, State};
+use crate::api::error::Error;
+use crate::search::fingerprint::table_key;
+use crate::search::space::Fingerprinter;
+use crate::store::records::{Predecessor, Records, State};
 use crate::store::visited::Visited;
 
 /// The table of known states, with what is needed to compare them.
@@ -29,9 +30,11 @@ fn tag(fingerprint: u64) -> u64 {
 }
 
 impl<const W: usize> Known<'_, W> {
-    /// Inserts a state under the number `at`, unless it is known. Returns whether it was new.
+    /// Inserts a state under the number `at`, unless it is known. Returns `None` if it was new, and otherwise its
+    /// number, which is only meaningful in exact mode.
     #[inline]
-    pub fn claim(&self, fingerprint: u64, check: u64, state: &State<W>, at: u32) -> bool {
+    #[expect(clippy::cast_possible_truncation, reason = "the low half is the number")]
+    pub fn insert(&self, fingerprint: u64, check: u64, state: &State<W>, at: u32) -> Option<u32> {
         // Most candidates are known, so the state is written only when a free slot was found. It is written before
         // its word becomes visible.
         let write = || self.records.write(at, state, check);
@@ -45,7 +48,12 @@ impl<const W: usize> Known<'_, W> {
             let word = fingerprint.max(1);
             self.visited.insert(table_key(fingerprint), word, write, |stored| stored == word)
         };
-        known.is_none()
+        known.map(|word| (word as u32).wrapping_sub(1))
+    }
+
+    /// Returns the parent of a state, and the step from there if it is stored.
+    pub fn predecessor(&self, at: u32) -> Result<Predecessor, Error> {
+        self.records.predecessor(at).map_err(|(path, error)| Error::spill(path, &error))
     }
 
     /// Returns whether the state is known.
@@ -72,11 +80,10 @@ impl<const W: usize> Known<'_, W> {
 
     /// Inserts the stored states with these numbers into the table, without looking for duplicates. Rebuilds the table
     /// in exact mode.
-    pub fn refill(&self, machine: Machine, range: Range<u32>) {
-        let mut orbit = OrbitFingerprints::new(machine);
+    pub fn refill(&self, fingerprint_of: &mut Fingerprinter<W>, range: Range<u32>) {
         let mut words = Vec::with_capacity(range.len());
         for at in range {
-            let fingerprint = orbit.fingerprint(machine, &self.records.read(at));
+            let fingerprint = fingerprint_of(&self.records.read(at));
             words.push((table_key(fingerprint), tag(fingerprint) | u64::from(at + 1)));
         }
         let touched =

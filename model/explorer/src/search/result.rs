@@ -1,24 +1,38 @@
 //! Builds the report at the end of a search.
 
-use stateright::Expectation;
+use std::sync::atomic::Ordering;
 
 use super::Search;
 use crate::api::error::Error;
-use crate::api::report::{Coverage, Distribution, Level, Limit, PANIC, Progress, Report, Spilled};
-use crate::api::system::{Action, Discovery, Erased, System};
+use crate::api::explorer::Explorable;
+use crate::api::growth::Growth;
+use crate::api::reductions::Reductions;
+use crate::api::report::{
+    Claim, Coverage, Discovery, Distribution, Ending, Level, Limit, PANIC, Progress, Report, Spilled,
+};
+use crate::compile::property::PropertyList;
 use crate::compile::sort::sort_short;
-use crate::compile::typed::TypedModel;
-use crate::search::path::NumberedPath;
+use crate::search::liveness::{Counterexample, Graph};
+use crate::search::path::Hop;
+
+/// Number of paths to the deepest states that are examined for fields that grow.
+const SAMPLED_PATHS: usize = 16;
+/// Number of steps of such a path that are examined.
+const SAMPLED_STEPS: u32 = 3000;
 
 /// Result of a search, before it becomes a [`Report`]: states and steps on its paths are still numbers.
+#[derive(Default)]
 pub(crate) struct Numbered {
     pub progress: Progress,
     pub full_states: u64,
     pub symmetry: usize,
-    pub premise_pairs: (u64, u64),
     pub depth: u32,
     pub limit: Option<Limit>,
     pub discoveries: Vec<NumberedDiscovery>,
+    pub cut_off: Vec<(&'static str, usize)>,
+    /// Paths to some of the deepest states, if the search may be endless.
+    pub deepest: Vec<Vec<Hop>>,
+    pub growing: Vec<Growth>,
     pub levels: Vec<Level>,
     pub coverage: Vec<Coverage>,
     pub missed_states_expected: f64,
@@ -28,95 +42,148 @@ pub(crate) struct Numbered {
 }
 
 /// A discovery: the finding of a property, or a panic of the model's code, with the path that leads there.
+#[derive(Default)]
 pub(crate) struct NumberedDiscovery {
     /// Index of the property. That of a panic is after the last property.
     pub property: usize,
-    pub path: NumberedPath,
+    pub hops: Vec<Hop>,
+    pub ending: Ending,
     /// Message of the panic. `None` for a property.
     pub message: Option<String>,
 }
 
-/// Function that finds the violation of the named property without reductions, guided by some actions.
-type FindAgain<'f, S> = &'f dyn Fn(&str, Vec<Action<S>>) -> Result<Vec<Action<S>>, Error>;
+impl NumberedDiscovery {
+    /// Returns the discovery with the actions of its path.
+    pub fn with_path<S: Explorable>(&self, properties: &PropertyList, path: Vec<S::Action>) -> Discovery<S> {
+        let (property, claim) = *properties.claims.get(self.property).unwrap_or(&(PANIC, Claim::Always));
+        Discovery {
+            property,
+            is_violation: claim != Claim::Sometimes,
+            initial: 0,
+            path,
+            is_shortest: !matches!(claim, Claim::Eventually | Claim::AlwaysReachable),
+            ending: self.ending,
+            message: self.message.clone(),
+        }
+    }
+
+    /// Returns whether the last state agrees with the discovery. `findings` evaluates a bit set of properties there.
+    pub fn is_confirmed(&self, properties: &PropertyList, findings: impl FnOnce(u64) -> u64) -> bool {
+        let bit = 1 << self.property;
+        self.message.is_some() || findings(bit) == bit & !properties.goals
+    }
+}
+
+impl<S: Explorable> Default for Report<S> {
+    fn default() -> Self {
+        Numbered::default().report(&PropertyList::default(), Vec::new())
+    }
+}
 
 impl Numbered {
-    /// Returns the final report. Translates the paths to actions, and confirms them with stateright's own model.
-    ///
-    /// With reductions, `find_again` does that for a violation.
-    pub fn report<S: System>(
+    /// Returns the final report.
+    pub fn report<S: Explorable>(
         self,
-        model: &TypedModel<Erased<S>>,
-        find_again: FindAgain<S>,
-    ) -> Result<Report<S>, Error> {
-        let mut discoveries = Vec::new();
-        for NumberedDiscovery { property: index, path, message } in self.discoveries {
-            let property = model.properties.list.get(index);
-            let is_violation = property.is_none_or(|property| property.expectation == Expectation::Always);
-            let property = property.map_or(PANIC, |property| property.name);
-            let path = match (model.tables.reductions.any(), is_violation) {
-                (false, _) => model.actions(&path, index)?,
-                (true, true) => find_again(property, model.guide_along(&path))?,
-                (true, false) => model.unconfirmed_actions(&path),
-            };
-            discoveries.push(Discovery { property, is_violation, path, message });
-        }
+        properties: &PropertyList,
+        mut discoveries: Vec<Discovery<S>>,
+    ) -> Report<S> {
         sort_short(&mut discoveries, |a, b| b.is_violation.cmp(&a.is_violation));
-        Ok(Report {
+        Report {
+            properties: properties.claims.clone(),
             progress: self.progress,
             full_states: self.full_states,
             symmetry: self.symmetry,
-            reductions: model.tables.reductions,
-            premise_pairs: self.premise_pairs,
+            reductions: Reductions::NONE,
+            premise_pairs: (0, 0),
             depth: self.depth,
             limit: self.limit,
             discoveries,
             unchecked: Vec::new(),
+            cut_off: self.cut_off,
+            growing: self.growing,
             levels: self.levels,
             coverage: self.coverage,
             missed_states_expected: self.missed_states_expected,
             peak_bytes: self.peak_bytes,
             spilled: self.spilled,
             distribution: self.distribution,
-        })
+        }
     }
 }
 
-impl<const W: usize> Search<'_, W> {
-    /// Returns the discoveries of this process, each with its path.
+impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
+    /// Returns the discoveries of this process in single states and steps, each with its path.
     pub fn discoveries(&self) -> Result<Vec<NumberedDiscovery>, Error> {
         let mut discoveries = Vec::new();
         for (property, last) in self.found.iter().enumerate() {
-            let (path, message) = match last {
-                Some(last) => (self.path(last)?, last.panic.clone()),
-                None if self.initial >> property & 1 == 1 => (NumberedPath::default(), None),
-                None => continue,
-            };
-            discoveries.push(NumberedDiscovery { property, path, message });
+            let Some(last) = last else { continue };
+            let mut hops = self.path(last.parent, 0)?;
+            hops.push(Hop::Via(last.via));
+            discoveries.push(NumberedDiscovery {
+                property,
+                hops,
+                ending: Ending::Open,
+                message: last.panic.clone(),
+            });
         }
         Ok(discoveries)
     }
 
-    /// Returns the result of the search. The first worker must have the counts of all threads.
-    pub fn report(self, discoveries: Vec<NumberedDiscovery>) -> Numbered {
-        let (progress, group, tally) = (self.progress(), self.machine.group.len(), &self.workers[0].tally);
-        let coverage = self.machine.kinds.iter().enumerate().map(|(at, kind)| {
+    /// Decides the properties of the state graph, as far as it is known. Returns only discoveries and cut-off paths.
+    pub fn decide(&self) -> Result<Numbered, Error> {
+        let (properties, mut decided) = (self.facts.properties, Numbered::default());
+        let Some(first) = self.levels.first().filter(|_| properties.goals != 0) else { return Ok(decided) };
+        let (logs, states): (Vec<_>, _) =
+            (self.workers.iter().map(|worker| &worker.log).collect(), self.all_states());
+        let graph = Graph::new(&logs, &states, usize::try_from(first.states).unwrap_or(usize::MAX));
+        for (property, &(name, claim)) in
+            properties.claims.iter().enumerate().filter(|(_, of)| of.1.needs_graph())
+        {
+            match graph.decide(claim, &|at| self.goals.get(at).load(Ordering::Relaxed) >> property & 1 == 0) {
+                (Some(Counterexample { from, steps, ending }), _) => {
+                    let mut hops = self.path(from, 0)?;
+                    hops.extend(
+                        steps
+                            .iter()
+                            .map(|edge| Hop::To(self.records.read(edge.to).to_vec(), Some(edge.class))),
+                    );
+                    decided.discoveries.push(NumberedDiscovery { property, hops, ending, message: None });
+                }
+                (None, paths) => decided.cut_off.extend((paths > 0).then_some((name, paths))),
+            }
+        }
+        Ok(decided)
+    }
+
+    /// Returns paths to some states of the last complete level, if the search may be endless.
+    pub fn deepest(&self) -> Result<Vec<Vec<Hop>>, Error> {
+        if matches!(self.limit, None | Some(Limit::Violation | Limit::Depth)) {
+            return Ok(Vec::new());
+        }
+        let sample = self.last_level.iter().step_by(self.last_level.len().div_ceil(SAMPLED_PATHS).max(1));
+        sample.map(|range| self.path(range.start, self.depth.saturating_sub(SAMPLED_STEPS))).collect()
+    }
+
+    /// Adds the counts to what the search has `found`. The first worker must have the counts of all threads.
+    pub fn report(self, found: Numbered) -> Numbered {
+        let (progress, group, tally) = (self.progress(), self.facts.symmetry, &self.workers[0].tally);
+        let coverage = self.facts.kinds.iter().enumerate().map(|(at, kind)| {
             let (taken, first_depth) = (tally.taken[at], self.first_depths[at]);
             Coverage { kind, enabled: taken + tally.no_ops[at], taken, first_depth }
         });
         Numbered {
-            missed_states_expected: missed(progress.states, group, self.exact),
+            missed_states_expected: missed(progress.states, group, self.exact && !self.facts.needs_steps),
             depth: self.levels.iter().rfind(|level| level.states > 0).map_or(0, |level| level.depth),
             full_states: if group > 1 { tally.full } else { progress.states },
             symmetry: group,
-            premise_pairs: (0, 0),
             limit: self.limit,
-            discoveries,
             coverage: coverage.collect(),
             levels: self.levels,
             peak_bytes: self.peak_bytes.max(progress.bytes),
             spilled: self.files.as_ref().map(|files| files.counts),
             progress,
             distribution: self.settings.cluster.is_some().then_some(self.distribution),
+            ..found
         }
     }
 }

@@ -20,9 +20,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use super::{Search, split};
 use crate::api::error::Error;
 use crate::api::report::{Limit, Spilled};
-use crate::search::candidate::{Candidate, StepId};
-use crate::search::fingerprint::{OrbitFingerprints, table_key};
-use crate::search::worker::{Level, Worker};
+use crate::search::fingerprint::table_key;
 
 /// Buffer size for reading and writing a file, in bytes.
 const BUFFER: usize = 1 << 18;
@@ -180,7 +178,7 @@ impl Drop for Files {
     }
 }
 
-impl<const W: usize> Search<'_, W> {
+impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
     /// Returns whether the exploration may use the disk.
     pub fn can_spill(&self) -> bool {
         self.files.is_some()
@@ -197,6 +195,7 @@ impl<const W: usize> Search<'_, W> {
         let written = files.write_run(self.visited.words_in_order(table_key));
         written.map_err(|error| Error::spill(&files.directory, &error))?;
         self.peak_bytes = self.peak_bytes.max(self.bytes());
+        self.space.free_memory();
         self.visited.clear(self.slots_that_fit());
         self.totals.set(self.totals.counts(), 0);
         let is_too_much = self.settings.max_memory.is_some_and(|max| self.bytes() >= max);
@@ -212,11 +211,11 @@ impl<const W: usize> Search<'_, W> {
         }
         let assigned = self.assigned_in_level();
         let count = assigned.iter().map(Range::len).sum();
-        let (machine, mut orbit) = (self.machine, OrbitFingerprints::new(self.machine));
+        let mut fingerprint = self.space.fingerprinter();
         let mut deferred: Vec<(u64, u32)> = Vec::with_capacity(count);
         for at in assigned.into_iter().flatten() {
             let state = self.records.read(at);
-            deferred.push((table_key(orbit.fingerprint(machine, &state[..=machine.actors]).max(1)), at));
+            deferred.push((table_key(fingerprint(&state).max(1)), at));
         }
         deferred.sort_unstable();
         self.peak_bytes = self.peak_bytes.max(self.bytes());
@@ -236,11 +235,12 @@ impl<const W: usize> Search<'_, W> {
 
     /// Counts and checks states that are new: they were found neither in memory nor on disk.
     fn add_new_states(&mut self, new: &[u32]) {
-        self.with_level(&[], None, |_, workers, level| {
+        self.with_level(&[], None, |search, workers, level| {
             let parts = new.chunks(new.len().div_ceil(workers.len()).max(1));
             std::thread::scope(|scope| {
                 for (worker, part) in workers.iter_mut().zip(parts) {
-                    scope.spawn(move || add_deferred(worker, level, part));
+                    scope
+                        .spawn(move || search.work(level, || search.space.add_deferred(worker, level, part)));
                 }
             });
         });
@@ -270,15 +270,5 @@ impl<const W: usize> Search<'_, W> {
     fn assigned_in_level(&mut self) -> Vec<Range<u32>> {
         let assigned = self.workers.iter_mut().flat_map(|worker| worker.cursor.take()).collect::<Vec<_>>();
         split(&assigned)
-    }
-}
-
-fn add_deferred<const W: usize>(worker: &mut Worker<W>, level: &Level<W>, new: &[u32]) {
-    let mut orbit = OrbitFingerprints::new(level.machine);
-    for &at in new {
-        let state = level.known.records.read(at);
-        let (parent, via) = level.known.records.link_of(at);
-        let fingerprint = orbit.fingerprint(level.machine, &state[..=level.machine.actors]);
-        worker.add_new_state(level, &Candidate { fingerprint, check: 0, state, parent, via: StepId(via) });
     }
 }

@@ -20,6 +20,17 @@ pub(crate) enum Domain {
     View,
 }
 
+/// Random numbers that are the same in every run.
+pub(crate) struct Random(pub u64);
+
+impl Random {
+    /// Returns a number below `end`.
+    pub fn below(&mut self, end: usize) -> usize {
+        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        usize::try_from(mix(self.0) % end as u64).expect("less than a usize")
+    }
+}
+
 /// Returns the 128-bit content hash of `value`.
 ///
 /// For a collection without order, callers add the hashes of its parts instead, so that replacing one part is an

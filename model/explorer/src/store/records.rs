@@ -6,6 +6,8 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 
+use parking_lot::Mutex;
+
 use super::chunks::Chunks;
 
 /// A state as ids: each actor's cell (its state and inbox), then the global part. Unused entries are 0.
@@ -37,13 +39,13 @@ pub(crate) struct Records<const W: usize> {
     blocks: AtomicU32,
 }
 
-/// Parent of a state, and the step from there if it is stored. `None` for the initial state.
-pub(crate) type Predecessor = Option<(u32, Option<u32>)>;
+/// Parent of a state, and the step from there if it is stored.
+pub(crate) type Predecessor = (u32, Option<u32>);
 
 /// Parents and steps of older states, in a file.
 struct OnDisk {
     path: PathBuf,
-    file: File,
+    file: Mutex<File>,
     /// States below this number are in the file.
     below: u32,
 }
@@ -144,11 +146,11 @@ impl<const W: usize> Records<W> {
     pub fn predecessor(&self, at: u32) -> Result<Predecessor, (&Path, io::Error)> {
         let (parent, via) = match &self.on_disk {
             Some(disk) if at < disk.below => {
-                read_link(&disk.file, at).map_err(|error| (&*disk.path, error))?
+                read_link(&disk.file.lock(), at).map_err(|error| (&*disk.path, error))?
             }
             _ => self.link_of(at),
         };
-        Ok((parent != NONE).then_some((parent, self.vias.as_ref().map(|_| via))))
+        Ok((parent, self.vias.as_ref().map(|_| via)))
     }
 
     /// Returns the lowest number that no thread has reserved yet.
@@ -197,12 +199,12 @@ impl<const W: usize> Records<W> {
             Some(disk) => disk,
             None => OnDisk {
                 path: path.to_owned(),
-                file: OpenOptions::new().read(true).append(true).create(true).open(path)?,
+                file: OpenOptions::new().read(true).append(true).create(true).open(path)?.into(),
                 below: 0,
             },
         };
         let numbers = disk.below..at.max(disk.below);
-        let mut to = BufWriter::with_capacity(1 << 20, &disk.file);
+        let mut to = BufWriter::with_capacity(1 << 20, disk.file.get_mut());
         for at in numbers.clone() {
             // Some numbers may never have been assigned. Nothing refers to them.
             let (parent, via) = self.link_of(at);

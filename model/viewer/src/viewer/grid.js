@@ -19,9 +19,9 @@ export class Grid {
     const servers = this.timeline.serversAt(moment);
     // Heartbeats change nothing here, and must not take away a tooltip or the scroll position.
     const inputs = JSON.stringify(servers.map(([name, state]) => [state, this.timeline.deletion(name, moment)?.at > moment, this.timeline.deletion(name, moment)?.entries]));
-    if (inputs === this.inputs) return;
+    if (inputs === this.inputs && this.isRaft) return;
     this.inputs = inputs;
-    if (!this.isRaft) return this.table.replaceChildren(...servers.map(([name, { fields = [] }]) => html("p", { class: "rv-fields" }, html("b", {}, name), fields.join(" · "))));
+    if (!this.isRaft) return this.table.replaceChildren(...servers.map((server) => this.fields(...server)));
     this.leaders = this.timeline.leadersAt(moment);
     this.voters = this.timeline.votersAt(moment);
     this.columns = indexesOf(servers.map(([, state]) => state));
@@ -34,6 +34,12 @@ export class Grid {
     this.table.replaceChildren(html("div", { role: "row" }, html("div", { role: "rowheader" }, "log index"), heads), ...servers.map((server) => this.row(...server)));
     this.newest = heads[this.columns.indexOf(Math.max(...servers.map(([, state]) => lastIndex(state))))];
     requestAnimationFrame(() => this.showNewest());
+  }
+
+  // Returns the state of a server that does not run Raft, and marks the fields that the last event has changed.
+  fields(name, { fields = [] }) {
+    const before = this.timeline.statesAt(Math.max(this.moment - 1, 0))[name].fields || [];
+    return html("p", { class: "rv-fields" }, html("b", {}, name), fields.map((field) => html("span", { class: !before.includes(field) && "rv-lit" }, field)));
   }
 
   // Scrolls to the newest entries, if the grid is too wide.

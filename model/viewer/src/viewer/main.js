@@ -82,7 +82,9 @@ export function mount(element, stream, options = {}) {
   const scene = html("div", { class: "rv-scene" }, stage.element, grid.element, panel);
   const lists = html("div", { class: "rv-lists" }, lanes.element, events.element, curves.element, details(stream), log(timeline));
   const screen = html("div", { class: "rv-screen", onpointerdown: hold, onpointerup: release, onpointercancel: release, onpointerleave: release }, caption, scene, html("div", { class: "rv-controls" }, options.tools, player.element));
-  const root = html("div", { class: "rv" }, options.isEmbedded ? screen : [headline(stream), screen, lists]);
+  // A plain model has one state, and no servers or messages to draw.
+  const isPlain = !grid.isRaft && stream.servers.length === 1 && !stream.in_flight && !stream.events.some((event) => event.sent);
+  const root = html("div", { class: isPlain ? "rv rv-plain" : "rv" }, options.isEmbedded ? screen : [headline(stream), screen, lists]);
   element.replaceChildren(root);
 
   const drawLists = () => {

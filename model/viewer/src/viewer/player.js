@@ -10,6 +10,8 @@ const SPEEDS = { slowest: 0.25, slow: 0.5, normal: 1, fast: 3, fastest: 12 };
 const COMMITS = 12;
 // Remaining playback time at which more events are requested, in milliseconds.
 const AHEAD = 1500;
+// Playback time for which the last event of a loop is shown, in milliseconds.
+const LOOP_REST = 1200;
 
 export class Player {
   // `show` draws a moment, and `travel` moves the messages between two moments. The options are those of `mount`.
@@ -20,6 +22,7 @@ export class Player {
     this.more = onMore;
     this.resume = onResume;
     this.position = 0;
+    this.rested = 0;
     this.moment = 0;
     this.isPlaying = false;
     const tool = (name, title, action) => html("button", { type: "button", title, "aria-label": title, onclick: action }, icon(name));
@@ -59,6 +62,8 @@ export class Player {
     };
     this.marks.replaceChildren(...row("violation", "deletion", "election", hasFewCommits && "commit"));
     this.faults.replaceChildren(...row("fault"));
+    const start = this.timeline.stream.loop_start;
+    if (start !== undefined) this.faults.prepend(html("span", { class: "rv-loop", style: `left: ${100 * this.places[start] / length}%` }, "↺ loop"));
   }
 
   seek(moment) {
@@ -87,12 +92,24 @@ export class Player {
     const violation = timeline.events.slice(this.moment, moment).findIndex((event) => event.violation);
     if (violation >= 0) moment = this.moment + violation + 1;
     if (moment !== this.moment) this.draw(moment);
+    if (moment === timeline.last && timeline.stream.loop_start !== undefined) return this.repeat(passed);
     if (violation >= 0 || (moment === timeline.last && !this.more)) return this.pause();
     if (this.more && film[timeline.last] - this.position < AHEAD * Number(this.speed.value)) this.more();
     if (moment === timeline.last || matchMedia("(prefers-reduced-motion: reduce)").matches) return;
     const part = 1 - (film[moment + 1] - this.position) / Math.min(timeline.travelling(moment + 1), film[moment + 1] - film[moment]);
     if (part > 0) this.travel(part);
     if (this.places === film) this.slider.value = this.position;
+  }
+
+  // Shows the last event of a loop for a while, and then returns to the loop's start, which is the same state.
+  repeat(passed) {
+    this.rested += passed * Number(this.speed.value);
+    if (this.rested < LOOP_REST) return;
+    this.rested = 0;
+    const { film, stream } = this.timeline;
+    this.moment = stream.loop_start;
+    this.position = Math.max(film[this.moment], film[this.moment + 1] - this.timeline.travelling(this.moment + 1));
+    this.draw(this.moment);
   }
 
   // Stops at a moment.

@@ -15,6 +15,8 @@ pub(crate) struct Reaction {
     pub effect: u32,
     /// Bit set of the properties that the step, the new actor state or the sent messages violate or reach.
     pub findings: u32,
+    /// Fairness class, if a property needs the state graph.
+    pub class: u32,
     pub kind: u8,
     pub cause: Option<u8>,
     pub is_crash: bool,

@@ -45,8 +45,10 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         let local = self.local(number);
         let repeated = self.answer(local, event, self.envelope_of(event));
         if !self.is_same(&repeated, answer) {
-            let (action, state) = (self.action(number, event), &local.state);
-            self.tables.record_error(Error::NotDeterministic(format!("{action:?}"), format!("{state:?}")));
+            let (action, state) =
+                (self.system.describe(&self.action(number, event)).1, format!("{:?}", local.state));
+            let results = [answer, &repeated].map(details);
+            self.tables.record_error(Error::NotDeterministic { action, state, results });
         }
         if self.tables.group.len() > 1 {
             let sample = self.sample(number, event);

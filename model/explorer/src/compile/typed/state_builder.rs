@@ -12,6 +12,7 @@ use super::TypedModel;
 use crate::api::system::{Msg, Reads, System};
 use crate::compile::inbox::NetworkKind;
 use crate::compile::machine::WholeStates;
+use crate::watchdog::{self, Call};
 
 /// Builder of whole states. It keeps the last state, to change only the differences.
 pub(crate) struct StateBuilder<'m, S: System + ?Sized> {
@@ -104,17 +105,19 @@ impl<'m, S: System + ?Sized> StateBuilder<'m, S> {
 }
 
 impl<S: System + ?Sized> WholeStates for StateBuilder<'_, S> {
-    fn findings(&mut self, state: &[u32]) -> u32 {
+    fn findings(&mut self, state: &[u32], skipped: u64) -> u32 {
         let (properties, model) = (&self.model.properties, self.model.system.model());
         let state = self.build(state);
-        properties.findings(
+        properties.findings_except(
+            skipped,
             |reads, reported| matches!(reads, Reads::State(holds) if holds(model, state) == reported),
         )
     }
 
     fn is_within(&mut self, state: &[u32]) -> bool {
         let model = self.model.system.model();
-        (model.within_boundary)(&model.cfg, self.build(state))
+        let state = self.build(state);
+        watchdog::during(Call::Boundary, || (model.within_boundary)(&model.cfg, state))
     }
 }
 

@@ -200,7 +200,9 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
             };
             self.record_disorder(&format!("{what} (message, before, after)"), &(envelope, local, after));
         }
-        if replies.iter().any(|reply| self.properties.of_message(reply) & self.tables.properties.always != 0)
+        if replies
+            .iter()
+            .any(|reply| u64::from(self.properties.of_message(reply)) & self.tables.properties.always != 0)
         {
             self.record_disorder(
                 "the reply to a message of an earlier term violates a property",
@@ -222,7 +224,7 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
             return;
         }
         let of_step = self.properties.of_step(Id::from(local.actor), &local.state, &after.state);
-        if after.state != local.state && of_step & self.tables.properties.always != 0 {
+        if after.state != local.state && u64::from(of_step) & self.tables.properties.always != 0 {
             return self.record_disorder("a step into a later term violates a property", &(envelope, local));
         }
         let entered = terms.fold(local.clone(), |local, term| self.entered(&local, *term));

@@ -82,6 +82,14 @@ impl Reader {
         }
     }
 
+    /// Reads a list like `get_all`, for items that cannot be wrong.
+    pub fn get_each<T: DeserializeOwned>(&mut self, mut each: impl FnMut(T)) -> io::Result<()> {
+        self.get_all(|item| {
+            each(item);
+            Ok(())
+        })
+    }
+
     /// Returns an error if the file contains more than was read.
     pub fn finish(mut self) -> io::Result<()> {
         if self.0.fill_buf()?.is_empty() { Ok(()) } else { Err(damaged()) }

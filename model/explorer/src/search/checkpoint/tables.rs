@@ -23,7 +23,7 @@ enum Creation {
 
 impl Machine<'_> {
     /// Writes everything that is needed to restore the tables.
-    pub fn save(&self, to: &mut Writer) -> io::Result<()> {
+    pub fn save_tables(&self, to: &mut Writer) -> io::Result<()> {
         let mut creations = Vec::new();
         for at in 0..self.locals.len() {
             let known = self.locals.get(at);
@@ -46,7 +46,7 @@ impl Machine<'_> {
     }
 
     /// Recreates all tables, in a machine that has only its initial state.
-    pub fn restore(&self, from: &mut Reader) -> io::Result<()> {
+    pub fn restore_tables(&self, from: &mut Reader) -> io::Result<()> {
         let changed = || io::Error::other("the model has changed: an actor behaves differently");
         from.get_all(|creation| self.recreate(creation).then_some(()).ok_or_else(changed))?;
         from.get_all(|(number, local, inbox): (u32, u32, Vec<u32>)| {

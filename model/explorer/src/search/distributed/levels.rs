@@ -15,7 +15,6 @@ use super::round::Member;
 use crate::api::error::Error;
 use crate::api::report::SharedLevel;
 use crate::api::settings::Cluster;
-use crate::search::fingerprint::OrbitFingerprints;
 use crate::search::result::Numbered;
 use crate::search::tally::Tally;
 use crate::search::{Others, Search, checkpoint, states};
@@ -38,7 +37,7 @@ impl<const W: usize> Search<'_, W> {
         }
         let discoveries = explored?;
         self.workers[0].tally = member.agreed.tally;
-        Ok(self.report(discoveries))
+        Ok(self.report(Numbered { discoveries, ..Numbered::default() }))
     }
 
     fn explore_together(&mut self, member: &mut Member<W>, cluster: &Cluster) -> Result<(), Error> {
@@ -50,7 +49,7 @@ impl<const W: usize> Search<'_, W> {
             }
             left = self.round(member, left)?;
             member.agreed.rounds += 1;
-            let status = self.machine.error().map_or_else(|| Ok(self.status(member, &left)), Err);
+            let status = self.error().map_or_else(|| Ok(self.status(member, &left)), Err);
             let statuses = self.agree(member, status)?;
             if member.agreed.left == 0 {
                 self.end_level();
@@ -83,7 +82,7 @@ impl<const W: usize> Search<'_, W> {
         cluster: &Cluster,
     ) -> Result<Vec<Range<u32>>, Error> {
         let settings = self.settings;
-        let model = (self.machine.code.identity(), format!("{:?}", settings.mode), settings.max_depth);
+        let model = (self.space.identity(), format!("{:?}", settings.mode), settings.max_depth);
         let options = (settings.keeps_going, settings.resume.is_some(), settings.checkpoint.is_some());
         let identity =
             content_hash(Domain::Summary, &(model, options, cluster.split_at, cluster.hosts.len()));
@@ -113,20 +112,19 @@ impl<const W: usize> Search<'_, W> {
             // If a limit ended the level early, keep its unexpanded states, so the search is not taken for complete.
             let left = self.expand_level(level)?;
             self.frontier.extend(left);
-            self.machine.error().map_or(Ok(()), Err)?;
+            self.error().map_or(Ok(()), Err)?;
         }
         if self.limit.is_none() && states(&self.frontier) >= split_at {
             self.distribution.split_depth = Some(self.depth);
         }
-        let (me, mut orbit) = (member.link.process as usize, OrbitFingerprints::new(self.machine));
-        let owned =
-            |&at: &u32| member.partition.owner(orbit.fingerprint(self.machine, &self.records.read(at))) == me;
+        let (me, mut fingerprint) = (member.link.process as usize, self.space.fingerprinter());
+        let owned = |&at: &u32| member.partition.owner(fingerprint(&self.records.read(at))) == me;
         self.frontier = self.frontier.iter().cloned().flatten().filter(owned).map(|at| at..at + 1).collect();
         // The first process keeps the counts of the first levels, and all others start again from 0.
         if me != 0 {
             self.gather();
             self.totals.set((0, 0), self.totals.words());
-            self.workers[0].tally = Tally::new(self.machine.kinds.len());
+            self.workers[0].tally = Tally::new(self.facts.kinds.len());
         }
         Ok(())
     }
@@ -169,7 +167,7 @@ impl<const W: usize> Search<'_, W> {
             (sum(|status| status.left), sum(|status| status.frontier));
         self.distribution.queries += sum(|status| status.queries);
         self.distribution.bytes = sum(|status| status.bytes);
-        member.agreed.tally = Tally::new(self.machine.kinds.len());
+        member.agreed.tally = Tally::new(self.facts.kinds.len());
         for status in &mut statuses {
             member.agreed.tally.absorb(&mut status.tally);
             self.reported |= status.reported;

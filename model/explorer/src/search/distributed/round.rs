@@ -109,7 +109,7 @@ impl<const W: usize> Search<'_, W> {
         let partition = Arc::clone(&member.partition);
         while !left.is_empty() && !member.link.is_round_end_requested() {
             self.make_room()?;
-            if self.limit.is_some() || self.machine.error().is_some() || self.is_save_due(member) {
+            if self.limit.is_some() || self.error().is_some() || self.is_save_due(member) {
                 member.link.request_round_end();
                 break;
             }

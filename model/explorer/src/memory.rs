@@ -13,11 +13,14 @@ pub fn peak() -> u64 {
     of_status("VmHWM:")
 }
 
-/// Returns a memory limit for searches, in bytes: three quarters of the machine's free memory. `None` if that is
-/// unknown. A search stops at its limit, before the system kills the process.
+/// Returns a memory limit for searches, in bytes: three quarters of the machine's free memory, or of the container's.
+/// `None` if that is unknown. A search stops at its limit, before the system kills the process.
 pub fn sensible_limit() -> Option<u64> {
     let free = field(&fs::read_to_string("/proc/meminfo").ok()?, "MemAvailable:")?;
-    Some(free / 4 * 3)
+    let of_container = ["/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes"]
+        .iter()
+        .filter_map(|file| fs::read_to_string(file).ok()?.trim().parse().ok());
+    Some(of_container.fold(free, u64::min) / 4 * 3)
 }
 
 fn of_status(name: &str) -> u64 {

@@ -1,0 +1,197 @@
+//! Starts the exploration of a [`System`], and turns its paths into actions.
+
+use raftlab_viewer::stream::Stream;
+use stateright::Expectation;
+
+use crate::api::error::{ACTORS_MAX, Error};
+use crate::api::explorer::{Explorable, Explorer};
+use crate::api::reductions::Reductions;
+use crate::api::report::{Claim, Discovery, Ending, Report};
+#[cfg(feature = "distributed")]
+use crate::api::settings::Cluster;
+use crate::api::settings::Settings;
+use crate::api::symmetric::Rewrites;
+use crate::api::symmetry::Permutation;
+use crate::api::system::{Action, Condition, Erased, Property, Reads, System};
+use crate::api::{growth, trace};
+use crate::compile::machine::Machine;
+use crate::compile::property::Properties;
+use crate::compile::typed::TypedModel;
+use crate::platform::Instant;
+use crate::search::Search;
+use crate::search::result::Numbered;
+use crate::walk;
+
+/// Maximum number of states that are visited to find a violation again without reductions.
+const FIND_AGAIN_STATES_MAX: u64 = 10_000_000;
+
+/// Configures an exploration of an `ActorModel`, of [`Nodes`](crate::Nodes) or of another [`System`], on all cores.
+/// [`Explorer::run`] starts it. Other models need [`explore_model`](crate::explore_model).
+pub fn explore<S: System>(system: &S) -> Explorer<'_, S> {
+    Explorer::new(system)
+}
+
+impl<S: System> Explorable for S {
+    type Model = S;
+    type Action = Action<S>;
+    type Condition = Condition<S>;
+    type Symmetry = Rewrites<S::Actor, S::History>;
+
+    fn claims(system: &S) -> Vec<(&'static str, Claim)> {
+        system.properties().iter().map(Property::claim).collect()
+    }
+
+    fn search(explorer: &Explorer<S>) -> Result<Report<S>, Error> {
+        let model = explorer.compile()?;
+        let mut report = match explorer.settings.walks {
+            Some(_) => walk::run(&model, &model.tables.properties, &explorer.settings),
+            None => explorer.exhaust(&model)?,
+        };
+        report.find_unchecked(explorer.system);
+        Ok(report)
+    }
+
+    fn action_text(system: &S, action: &Action<S>) -> String {
+        system.describe(action).1
+    }
+
+    fn events(system: &S, discovery: &Discovery<S>) -> Stream {
+        trace::of_actors::<Erased<S>>(system, &discovery.path)
+    }
+
+    fn test_source(system: &S, violation: &Discovery<S>) -> Option<String> {
+        (violation.ending == Ending::Open).then(|| system.regression_test(violation))?
+    }
+}
+
+impl<S: System> Explorer<'_, S> {
+    /// Uses those of the `reductions` that are possible for the system.
+    #[must_use]
+    pub fn reductions(mut self, reductions: Reductions) -> Self {
+        self.settings.reductions = reductions;
+        self
+    }
+
+    /// Explores together with other processes. Each of them must run the same model with the same limits.
+    ///
+    /// This implies [`Mode::Fingerprints`], because the numbers that stand for states differ between processes. Every
+    /// process reports the combined results, but only its own memory. Each writes its own checkpoints.
+    #[must_use]
+    #[cfg(feature = "distributed")]
+    pub fn distributed(mut self, cluster: Cluster) -> Self {
+        self.settings.cluster = Some(cluster);
+        self.by_fingerprints()
+    }
+
+    /// Returns the model with empty tables.
+    fn compile(&self) -> Result<TypedModel<'_, Erased<'_, S>>, Error> {
+        let (system, settings) = (self.system, &self.settings);
+        let goal = |&(name, _, holds)| Property {
+            expectation: Expectation::Eventually,
+            name,
+            reads: Reads::State(holds),
+        };
+        let all =
+            system.properties().into_iter().chain(self.goals.iter().map(goal)).chain(system.preconditions());
+        let all = all
+            .filter(|property| !settings.is_safety_only || property.expectation != Expectation::Eventually);
+        let properties = Properties::new(all.map(Property::erased).collect(), self.claims())?;
+        system.audit()?;
+        let actors = system.model().actors.len();
+        if actors > ACTORS_MAX {
+            return Err(Error::TooManyActors(actors));
+        }
+        // Symmetry confuses the classes of fairness, and reductions leave out steps.
+        let needs_graph = properties.facts.goals != 0;
+        let group = match &self.symmetry {
+            _ if !settings.symmetry || needs_graph => vec![Permutation::identity(actors)],
+            Some(rewrites) => rewrites.group.clone(),
+            None => system.symmetries(),
+        };
+        Permutation::check_group(&group, actors).map_err(Error::NotSymmetric)?;
+        let mut reductions =
+            settings.reductions.possible_for(system, properties.facts.reads_states || needs_graph);
+        // Each process knows other actor states, so they could disagree about the premises.
+        reductions.term_order &= settings.cluster.is_none();
+        let rewrites = self.symmetry.as_ref();
+        let mut model =
+            TypedModel::<Erased<S>>::new(system, rewrites, properties, (group, reductions), settings.seed());
+        model.fairness = self.fairness.as_deref();
+        Ok(model)
+    }
+
+    /// Searches the model, and confirms each discovery with stateright's own model.
+    fn exhaust(&self, model: &TypedModel<Erased<S>>) -> Result<Report<S>, Error> {
+        let (machine, reductions) = (model.machine(), model.tables.reductions);
+        let (mut numbered, mut premise_pairs) = (search(&self.settings, machine)?, (0, 0));
+        if numbered.limit.is_none() {
+            let began = Instant::now();
+            premise_pairs = model.audit_other_terms(numbered.progress.states, self.settings.threads);
+            model.tables.error().map_or(Ok(()), Err)?;
+            numbered.progress.elapsed += began.elapsed();
+        }
+        let mut discoveries = Vec::new();
+        for found in &numbered.discoveries {
+            let path = machine.follow(&found.hops)?;
+            let mut discovery = found.with_path::<S>(&machine.properties, model.actions(&path));
+            discovery.is_shortest &= !reductions.any();
+            if !reductions.any() {
+                model.confirm(found, &discovery.path)?;
+            } else if discovery.is_violation {
+                discovery.path = self.find_again(discovery.property, model.guide_along(&path))?;
+            }
+            discoveries.push(discovery);
+        }
+        numbered.growing = growth::find(&numbered.deepest, |hops, each| {
+            for (at, state) in machine.follow(hops)?.states.iter().enumerate() {
+                model.visit_parts(state, &mut |name, part| each(at, name, part));
+            }
+            Ok(())
+        })?;
+        Ok(Report { reductions, premise_pairs, ..numbered.report(&machine.properties, discoveries) })
+    }
+
+    /// Searches without reductions for the violation of a property, or for a panic, near the path on which a reduced
+    /// search has found it. `guide` has the actions of that path. Returns those of the new one.
+    fn find_again(&self, property: &str, guide: Vec<Action<S>>) -> Result<Vec<Action<S>>, Error> {
+        let (system, Settings { threads, max_memory, .. }) = (self.system, &self.settings);
+        // An interrupt must not lose a violation that is found already.
+        let (threads, max_memory) = (*threads, *max_memory);
+        let max_states = Some(FIND_AGAIN_STATES_MAX);
+        let settings = Settings { threads, max_states, max_memory, ..Settings::default() };
+        let wanted = system.properties().into_iter().filter(|other| other.name == property);
+        let properties = Properties::new(wanted.map(Property::erased).collect(), Vec::new())?;
+        let unreduced = (vec![Permutation::identity(system.model().actors.len())], Reductions::default());
+        let mut model = TypedModel::<Erased<S>>::new(system, None, properties, unreduced, 0);
+        model.guide = Some(guide);
+        // If there is a property, it has the first index. Otherwise a panic has.
+        let found =
+            search(&settings, model.machine())?.discoveries.into_iter().find(|found| found.property == 0);
+        let missed =
+            || Error::Unconfirmed(format!("`{property}` was not violated again without the reductions"));
+        let found = found.ok_or_else(missed)?;
+        let actions = model.actions(&model.machine().follow(&found.hops)?);
+        model.confirm(&found, &actions).map(|()| actions)
+    }
+}
+
+fn search(settings: &Settings, machine: Machine) -> Result<Numbered, Error> {
+    // The width of a state is a compile-time constant, so that copying and comparing one takes a few instructions.
+    match machine.actors {
+        0..=3 => run::<4>(settings, machine),
+        4 | 5 => run::<6>(settings, machine),
+        6 | 7 => run::<8>(settings, machine),
+        _ => run::<16>(settings, machine),
+    }
+}
+
+fn run<const W: usize>(settings: &Settings, machine: Machine) -> Result<Numbered, Error> {
+    let search = Search::<W>::new(settings, &machine);
+    #[cfg(feature = "distributed")]
+    if let Some(cluster) = &settings.cluster {
+        return search.run_in(cluster);
+    }
+    search.run()
+}
+
+const _: () = assert!(ACTORS_MAX == 15);

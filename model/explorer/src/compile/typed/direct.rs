@@ -1,0 +1,105 @@
+//! Runs stateright's own model, without the tables: to confirm what they found, and for random walks.
+
+use stateright::Model;
+use stateright::actor::{ActorModelAction, ActorModelState, Id};
+
+use super::TypedModel;
+use crate::api::error::Error;
+use crate::api::system::{Action, Reads, System};
+use crate::compile::inbox::{borrowed, envelopes};
+use crate::search::result::NumberedDiscovery;
+use crate::walk::Walkable;
+use crate::watchdog::{self, Call};
+
+impl<S: System + ?Sized> Walkable for TypedModel<'_, S> {
+    /// A state, and the used amount of each budget.
+    type State = (ActorModelState<S::Actor, S::History>, Vec<u32>);
+    type Action = Action<S>;
+
+    fn starts(&self) -> Vec<(usize, Self::State)> {
+        let initial = watchdog::during(Call::Start, || self.system.model().init_states()).into_iter();
+        initial
+            .filter(|state| self.is_within(state))
+            .map(|state| (0, (state, vec![0; self.budgets.len()])))
+            .collect()
+    }
+
+    fn choices(&self, (state, _): &Self::State) -> Vec<Action<S>> {
+        let mut actions = Vec::new();
+        self.system.model().actions(state, &mut actions);
+        actions
+    }
+
+    fn take(&self, (state, spent): &Self::State, action: &Action<S>) -> Option<Self::State> {
+        let (system, mut spent) = (self.system, spent.clone());
+        system
+            .cause(action)
+            .is_none_or(|cause| system.spend(&self.budgets, cause, &mut spent))
+            .then_some(())?;
+        let (call, actor) = match action {
+            ActorModelAction::Deliver { dst, .. } => (Call::Message, *dst),
+            ActorModelAction::Drop(envelope) => (Call::Message, envelope.dst),
+            ActorModelAction::Timeout(id, _) => (Call::Timer, *id),
+            ActorModelAction::Crash(id) | ActorModelAction::Recover(id) => (Call::Start, *id),
+            ActorModelAction::SelectRandom { actor, .. } => (Call::Random, *actor),
+        };
+        let next = watchdog::during(call, || system.model().next_state(state, action.clone()))?;
+        let step = state.actor_states.iter().zip(&next.actor_states).nth(actor.into());
+        if let Some(news) = step.and_then(|(before, after)| system.observation(before, after)) {
+            system.record_observation(news, &mut spent);
+        }
+        self.is_within(&next).then_some((next, spent))
+    }
+
+    fn judge(&self, (before, _): &Self::State, (after, _): &Self::State, skipped: u64) -> u64 {
+        self.properties
+            .findings_except(skipped, |reads, result| self.has_result(reads, result, before, after))
+            .into()
+    }
+}
+
+impl<S: System + ?Sized> TypedModel<'_, S> {
+    /// Replays the actions of a discovery, and evaluates its property again in the last state.
+    pub fn confirm(&self, found: &NumberedDiscovery, actions: &[Action<S>]) -> Result<(), Error> {
+        let (_, mut after) = self.starts().pop().ok_or(Error::Unconfirmed("no initial state".into()))?;
+        let mut before = after.clone();
+        for action in &actions[..actions.len() - usize::from(found.message.is_some())] {
+            let next = self.take(&after, action);
+            let next = next.ok_or_else(|| Error::Unconfirmed(format!("stateright ignores {action:?}")))?;
+            before = std::mem::replace(&mut after, next);
+        }
+        let is_confirmed =
+            found.is_confirmed(&self.tables.properties, |only| self.judge(&before, &after, !only));
+        is_confirmed.then_some(()).ok_or(Error::Unconfirmed("the property has another result".into()))
+    }
+
+    fn is_within(&self, state: &ActorModelState<S::Actor, S::History>) -> bool {
+        !self.tables.has_boundary
+            || watchdog::during(Call::Boundary, || Model::within_boundary(self.system.model(), state))
+    }
+
+    /// Returns whether a condition has this `result` in the state `after`, or in the step that leads there.
+    fn has_result(
+        &self,
+        reads: &Reads<S>,
+        result: bool,
+        before: &ActorModelState<S::Actor, S::History>,
+        after: &ActorModelState<S::Actor, S::History>,
+    ) -> bool {
+        let actors = || after.actor_states.iter().enumerate().map(|(id, state)| (Id::from(id), &**state));
+        match reads {
+            Reads::State(holds) => holds(self.system.model(), after) == result,
+            Reads::One(holds) => actors().any(|(id, state)| holds(id, state) == result),
+            Reads::Pair(holds) => actors().any(|a| actors().any(|b| a.0 != b.0 && holds(a, b) == result)),
+            Reads::All(holds) => holds(&actors().map(|(_, state)| state).collect::<Vec<_>>()) == result,
+            Reads::History(holds) => holds(&after.history) == result,
+            Reads::Step(holds) => {
+                let mut steps = actors().zip(&before.actor_states);
+                steps.any(|((id, is), was)| **was != *is && holds(id, was, is) == result)
+            }
+            Reads::Message(holds) => {
+                envelopes(&after.network).iter().any(|sent| holds(borrowed(sent)) == result)
+            }
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! The states of a plain model that are found, but not yet expanded.
+
+use std::hash::{Hash, Hasher};
+use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
+
+use parking_lot::Mutex;
+
+use crate::store::chunks::Chunks;
+
+/// Number of states that are allocated and freed together.
+const BLOCK: u32 = 256;
+
+/// States by their numbers.
+pub(super) struct Frontier<T> {
+    blocks: Chunks<Mutex<Option<Block<T>>>>,
+    last_block: AtomicU32,
+    bytes: AtomicUsize,
+}
+
+/// States with consecutive numbers. Neighbours belong to other threads, so each block has its own cache line.
+#[repr(align(64))]
+struct Block<T> {
+    states: Vec<Option<T>>,
+    count: u32,
+    bytes: usize,
+}
+
+/// A hasher that counts bytes, to estimate what a value owns on the heap.
+struct Length(usize);
+
+impl Hasher for Length {
+    fn write(&mut self, bytes: &[u8]) {
+        self.0 += bytes.len();
+    }
+
+    fn finish(&self) -> u64 {
+        0
+    }
+}
+
+impl<T: Hash> Frontier<T> {
+    pub fn new() -> Frontier<T> {
+        Frontier { blocks: Chunks::new(), last_block: AtomicU32::new(0), bytes: AtomicUsize::new(0) }
+    }
+
+    pub fn put(&self, at: u32, state: T) {
+        let mut block = self.blocks.make(at / BLOCK).lock();
+        let block = block.get_or_insert_with(|| {
+            let mut heap = Length(0);
+            if std::mem::needs_drop::<T>() {
+                state.hash(&mut heap);
+            }
+            // Allocations have headers and unused capacity.
+            let bytes = BLOCK as usize * (size_of::<Option<T>>() + 2 * heap.0);
+            self.bytes.fetch_add(bytes, Ordering::Relaxed);
+            self.last_block.fetch_max(at / BLOCK, Ordering::Relaxed);
+            Block { states: (0..BLOCK).map(|_| None).collect(), count: 0, bytes }
+        });
+        block.states[(at % BLOCK) as usize] = Some(state);
+        block.count += 1;
+    }
+
+    /// Removes and returns a state, if it is stored.
+    pub fn take(&self, at: u32) -> Option<T> {
+        let mut place = self.blocks.make(at / BLOCK).lock();
+        let block = place.as_mut()?;
+        let state = block.states[(at % BLOCK) as usize].take()?;
+        block.count -= 1;
+        if block.count == 0 {
+            self.bytes.fetch_sub(block.bytes, Ordering::Relaxed);
+            *place = None;
+        }
+        Some(state)
+    }
+
+    pub fn clear(&self) {
+        (0..=self.last_block.swap(0, Ordering::Relaxed)).for_each(|at| *self.blocks.make(at).lock() = None);
+        self.bytes.store(0, Ordering::Relaxed);
+    }
+
+    /// Returns an estimate of the memory, in bytes.
+    pub fn bytes(&self) -> usize {
+        self.bytes.load(Ordering::Relaxed) + self.blocks.bytes()
+    }
+}

@@ -1,0 +1,244 @@
+//! Compares the verdicts on the state graph with a naive algorithm and with Spin.
+
+use std::collections::{BTreeSet, HashMap};
+use std::fmt::Write;
+use std::process::Command;
+
+use proptest::prelude::*;
+use proptest::strategy::ValueTree;
+use proptest::test_runner::TestRunner;
+use raftlab_explorer::{Ending, Explorable, Plain, Report, explore, explore_model};
+use stateright::actor::ActorModelAction;
+use stateright::{Expectation, Model, Property};
+
+use crate::support::complete::Complete;
+use crate::support::random_system::{TableModel, TableModelState, for_each_system};
+
+const NAMES: [&str; 3] = ["eventually", "reachable", "no deadlock"];
+
+/// The next state, and the fairness class.
+type Step = (usize, Option<usize>);
+type States = BTreeSet<usize>;
+
+/// A graph as a model. States without a list of steps are outside the boundary.
+#[derive(Clone, Debug, Default)]
+struct Graph {
+    initial: Vec<usize>,
+    steps: Vec<Vec<Step>>,
+    goal: Vec<bool>,
+}
+
+impl Model for Graph {
+    type State = usize;
+    type Action = Step;
+
+    fn init_states(&self) -> Vec<usize> {
+        self.initial.clone()
+    }
+
+    fn actions(&self, state: &usize, actions: &mut Vec<Step>) {
+        actions.extend(&self.steps[*state]);
+    }
+
+    fn next_state(&self, _: &usize, (to, _): Step) -> Option<usize> {
+        Some(to)
+    }
+
+    fn within_boundary(&self, state: &usize) -> bool {
+        *state < self.steps.len()
+    }
+
+    fn properties(&self) -> Vec<Property<Self>> {
+        vec![Property::<Self>::eventually(NAMES[0], |graph, state| graph.goal[*state])]
+    }
+}
+
+impl Graph {
+    fn explored(&self) -> Report<Plain<Graph>> {
+        let explorer = explore_model(self).threads(1).fairness(|step| step.1);
+        let is_goal = |graph: &Graph, state: &usize| graph.goal[*state];
+        explorer.always_reachable(NAMES[1], is_goal).no_deadlock(is_goal).run().unwrap()
+    }
+
+    fn reachable(&self, from: &[usize], allowed: impl Fn(usize) -> bool) -> States {
+        let (mut seen, mut open) = (States::new(), from.to_vec());
+        while let Some(at) = open.pop() {
+            if at < self.steps.len() && allowed(at) && seen.insert(at) {
+                open.extend(self.steps[at].iter().map(|step| step.0));
+            }
+        }
+        seen
+    }
+
+    fn is_enabled(&self, at: usize, class: usize) -> bool {
+        self.steps[at].iter().any(|step| step.1 == Some(class))
+    }
+
+    fn is_cut(&self, at: usize) -> bool {
+        self.steps[at].iter().any(|step| step.0 >= self.steps.len())
+    }
+
+    /// Decides the three properties without components: `eventually` by the fixpoint of Emerson and Lei.
+    fn naive(&self) -> [Result<usize, ()>; 3] {
+        let waiting = self.reachable(&self.initial, |at| !self.goal[at]);
+        let mut stays = waiting.clone();
+        for _ in 0..self.steps.len() {
+            let old = stays.clone();
+            let serves = |at: usize, class| {
+                !self.is_enabled(at, class)
+                    || self.steps[at].iter().any(|step| step.1 == Some(class) && old.contains(&step.0))
+            };
+            stays.retain(|&at| {
+                let later = self.reachable(&[at], |at| old.contains(&at));
+                (0..3).all(|class| later.iter().any(|&at| serves(at, class)))
+            });
+        }
+        let all = self.reachable(&self.initial, |_| true);
+        let reaches = |at, is: &dyn Fn(usize) -> bool| self.reachable(&[at], |_| true).into_iter().any(is);
+        let lost: States = all.iter().copied().filter(|&at| !reaches(at, &|at| self.goal[at])).collect();
+        let cut = |states: &States| states.iter().filter(|&&at| self.is_cut(at)).count();
+        [
+            stays.is_empty().then(|| cut(&waiting)),
+            lost.iter().all(|&at| reaches(at, &|at| self.is_cut(at))).then(|| cut(&lost)),
+            all.iter()
+                .all(|&at| self.goal[at] || (0..3).any(|class| self.is_enabled(at, class)))
+                .then_some(0),
+        ]
+        .map(|verdict| verdict.ok_or(()))
+    }
+
+    /// Asserts that a path avoids the goal, and ends or loops fairly.
+    fn assert_lasso(&self, initial: usize, path: &[Step], ending: Ending) {
+        let states: Vec<_> =
+            [self.initial[initial]].into_iter().chain(path.iter().map(|step| step.0)).collect();
+        assert!(states.iter().zip(path).all(|(at, step)| self.steps[*at].contains(step)));
+        assert!(states.iter().all(|at| !self.goal[*at]));
+        let start = if let Ending::Loop { start } = ending { start } else { path.len() };
+        assert_eq!(states[start], states[path.len()]);
+        for class in self.steps[states[start]].iter().filter_map(|step| step.1) {
+            let is_taken = path[start..].iter().any(|step| step.1 == Some(class));
+            assert!(
+                is_taken || states[start..].iter().any(|at| !self.is_enabled(*at, class)),
+                "{self:?} {path:?}"
+            );
+        }
+    }
+
+    /// Returns the graph in Promela. Each class is a process. That of the unfair steps may also idle.
+    fn promela(&self) -> String {
+        let mut text = format!("byte s = {}; bit t;\n", self.initial[0]);
+        for class in [None, Some(0), Some(1), Some(2)] {
+            let (name, idles) = (class.unwrap_or(3), class.is_none());
+            write!(text, "active proctype p{name}() {{ do :: d_step {{ {idles} -> t = 1 - t }}").unwrap();
+            for (from, steps) in self.steps.iter().enumerate() {
+                for (to, _) in steps.iter().filter(|step| step.1 == class) {
+                    write!(text, " :: d_step {{ s == {from} -> s = {to} }}").unwrap();
+                }
+            }
+            text += " od }\n";
+        }
+        let goals: Vec<_> =
+            (0..self.goal.len()).filter(|at| self.goal[*at]).map(|at| format!(" || s == {at}")).collect();
+        format!("{text}ltl goal {{ <> (t == 2{}) }}\n", goals.concat())
+    }
+}
+
+/// Returns random graphs of 8 states, with steps to `outside` more.
+fn graphs(outside: usize) -> impl Iterator<Item = Graph> {
+    use prop::collection::vec;
+    let step = (0..8 + outside, prop::option::weighted(0.85, 0..3_usize));
+    let parts =
+        (vec(0..8_usize, 1..=1 + outside), vec(vec(step, 1..4), 8), vec(prop::bool::weighted(0.25), 8));
+    let mut runner = TestRunner::deterministic();
+    std::iter::repeat_with(move || parts.new_tree(&mut runner).unwrap().current())
+        .map(|(initial, steps, goal)| Graph { initial, steps, goal })
+        .filter(|graph| !graph.goal[graph.initial[0]])
+}
+
+/// Returns for each property the number of cut-off paths, or an error if it is violated.
+fn verdicts(report: &Report<impl Explorable>) -> [Result<usize, ()>; 3] {
+    let cut_off = |name| report.cut_off.iter().find(|cut| cut.0 == name).map_or(0, |cut| cut.1);
+    NAMES.map(|name| report.discovery(name).is_none().then(|| cut_off(name)).ok_or(()))
+}
+
+#[test]
+fn random_graphs_have_the_verdicts_of_a_naive_algorithm() {
+    let mut seen = BTreeSet::new();
+    for graph in graphs(0).take(1500).chain(graphs(1).take(1500)) {
+        let report = graph.explored();
+        assert_eq!(verdicts(&report), graph.naive(), "{graph:?}");
+        if let Some(lasso) = report.discovery(NAMES[0]) {
+            graph.assert_lasso(lasso.initial, &lasso.path, lasso.ending);
+        }
+        seen.extend(verdicts(&report).map(|verdict| verdict.map(|cut| cut > 0)).into_iter().enumerate());
+    }
+    assert_eq!(seen.len(), 8, "each property holds and is violated, and two are also cut off");
+}
+
+#[test]
+#[ignore = "needs Spin and a C compiler"]
+fn random_graphs_have_the_verdicts_of_spin() {
+    let (directory, mut violated) = (tempfile::tempdir().unwrap(), 0);
+    for graph in graphs(0).take(60) {
+        std::fs::write(directory.path().join("m.pml"), graph.promela()).unwrap();
+        let script = "spin -a m.pml && cc -w -DNOREDUCE -DNFAIR=3 -o pan pan.c && ./pan -a -f -w10";
+        let output = Command::new("sh").args(["-c", script]).current_dir(&directory).output().unwrap();
+        let errors = u32::from(graph.explored().discovery(NAMES[0]).is_some());
+        assert!(
+            String::from_utf8_lossy(&output.stdout).contains(&format!("errors: {errors}")),
+            "{graph:?} {output:?}"
+        );
+        violated += errors;
+    }
+    println!("{violated} of 60 are violated");
+    assert!((10..50).contains(&violated));
+}
+
+#[test]
+fn random_actors_have_the_verdicts_of_their_graph() {
+    fn is_goal(_: &TableModel, state: &TableModelState) -> bool {
+        format!("{:?}", state.actor_states).bytes().map(usize::from).sum::<usize>() % 3 == 0
+    }
+    for_each_system(60, |system| {
+        let model = Complete(system.model().property(Expectation::Eventually, NAMES[0], is_goal));
+        let mut states: Vec<_> =
+            model.init_states().into_iter().filter(|state| model.within_boundary(state)).collect();
+        let mut numbers: HashMap<_, _> = states.iter().cloned().zip(0..).collect();
+        let (mut graph, mut classes, mut steps) =
+            (Graph { initial: vec![0], ..Graph::default() }, HashMap::new(), HashMap::new());
+        while let Some(state) = states.get(graph.steps.len()).cloned() {
+            let moves = model.next_steps(&state).into_iter().filter(|(_, next)| *next != state);
+            let moves = moves.map(|(action, next)| {
+                let class = match &action {
+                    ActorModelAction::Drop(_) | ActorModelAction::Crash(_) => None,
+                    ActorModelAction::SelectRandom { actor, key, .. } => Some(format!("{actor:?} {key}")),
+                    other => Some(format!("{other:?}")),
+                };
+                if model.within_boundary(&next) && !numbers.contains_key(&next) {
+                    numbers.insert(next.clone(), states.len());
+                    states.push(next.clone());
+                }
+                let (to, new) = (numbers.get(&next).map_or(usize::MAX, |to| *to), classes.len());
+                let step = (to, class.map(|class| *classes.entry(class).or_insert(new)));
+                *steps.entry((graph.goal.len(), action)).or_insert(step)
+            });
+            graph.steps.push(moves.collect());
+            graph.goal.push(is_goal(&model.0, &state.0));
+        }
+        let report = explore(&model.0)
+            .keep_going()
+            .always_reachable(NAMES[1], is_goal)
+            .no_deadlock(is_goal)
+            .run()
+            .unwrap();
+        prop_assert_eq!(verdicts(&report), verdicts(&graph.explored()));
+        if let Some(lasso) = report.discovery(NAMES[0]) {
+            let mut path: Vec<Step> = Vec::new();
+            for action in &lasso.path {
+                path.push(steps[&(path.last().map_or(0, |step| step.0), action.clone())]);
+            }
+            graph.assert_lasso(0, &path, lasso.ending);
+        }
+        Ok(())
+    });
+}

@@ -1,25 +1,60 @@
-//! Explores a plain stateright model. `explore(&model).run()` replaces `model.checker().spawn_bfs().join()`.
+//! Finds a livelock in a plain stateright model: two polite people in a doorway. stateright reports nothing.
 //!
-//! `cargo run --release -p raftlab-explorer --features examples --example model`
+//! `cargo run -p raftlab-explorer --features examples --example model`
 
-#[allow(dead_code, reason = "the tests use the rest")]
-#[path = "../tests/protocols/mod.rs"]
-mod protocols;
+use raftlab_explorer::{Verdict, explore_model};
+use stateright::{Model, Property};
 
-use protocols::raft::raft;
-use raftlab_explorer::{Error, explore};
-use stateright::actor::Network;
+struct Doorway;
 
-fn main() -> Result<(), Error> {
-    let model = raft(3, Network::new_unordered_nonduplicating([]));
-    let report = explore(&model).run()?;
+#[derive(Clone, Copy, Debug, Default, Hash)]
+struct State {
+    at_door: [bool; 2],
+    is_through: bool,
+}
 
-    let progress = &report.progress;
-    println!("{} states in {:.2?}, {} states/s", progress.states, progress.elapsed, progress.rate());
-    for found in &report.discoveries {
-        let verdict = if found.is_violation { "is violated" } else { "is reachable" };
-        println!("\n{} {verdict}, in {} steps:", found.property, found.path.len());
-        found.path.iter().for_each(|action| println!("  {action:?}"));
+#[derive(Clone, Debug, PartialEq)]
+enum Action {
+    Approach(usize),
+    StepBack(usize),
+    Pass(usize),
+}
+
+impl Model for Doorway {
+    type State = State;
+    type Action = Action;
+
+    fn init_states(&self) -> Vec<State> {
+        vec![State::default()]
     }
-    Ok(())
+
+    fn actions(&self, state: &State, actions: &mut Vec<Action>) {
+        actions.extend((0..2).map(|me| match (state.at_door[me], state.at_door[1 - me]) {
+            (false, _) => Action::Approach(me),
+            (true, true) => Action::StepBack(me),
+            (true, false) => Action::Pass(me),
+        }));
+    }
+
+    fn next_state(&self, state: &State, action: Action) -> Option<State> {
+        let mut next = *state;
+        match action {
+            Action::Approach(me) => next.at_door[me] = true,
+            Action::StepBack(me) => next.at_door[me] = false,
+            Action::Pass(_) => next.is_through = true,
+        }
+        Some(next)
+    }
+
+    fn properties(&self) -> Vec<Property<Self>> {
+        vec![Property::<Self>::eventually("somebody gets through", |_, state| state.is_through)]
+    }
+}
+
+fn main() -> Verdict {
+    explore_model(&Doorway)
+        // Neither of the two stands still forever.
+        .fairness(|&(Action::Approach(me) | Action::StepBack(me) | Action::Pass(me))| Some(me))
+        .always_reachable("somebody can still get through", |_, state| state.is_through)
+        .check("target/explorer")
 }

@@ -54,6 +54,7 @@ impl Drop for Printing {
 }
 
 /// Calls a function. Returns the message of its panic as an error.
+#[inline]
 pub(crate) fn catch<T>(function: impl FnOnce() -> T) -> Result<T, String> {
     panic::catch_unwind(AssertUnwindSafe(function)).map_err(|panic| panic_message(&*panic))
 }

@@ -34,8 +34,10 @@ use crate::watchdog::{self, Call};
 const INDEX_MASK: u32 = 0x3ff;
 /// Number of new states after which a thread checks how full the table is.
 const PUBLISH_EVERY: u64 = 256;
-/// Number of states whose steps are all taken twice, to test determinism. Of later ones, one in this many is tested.
-const AUDITED: u32 = 128;
+/// Number of expanded states after which a thread looks at the limits.
+const LOOK_EVERY: u32 = 16;
+/// Number of states whose steps are all taken twice, to test determinism. Of later ones, one in its square is tested.
+const AUDITED: u32 = 32;
 
 /// A [`Model`] that stateright can search and report on. Every such model implements this trait.
 pub trait PlainModel:
@@ -121,6 +123,9 @@ impl<M: PlainModel> Space<2> for PlainSpace<'_, M> {
                     level.left.lock().push(at..unit.end);
                     break;
                 }
+                if at.is_multiple_of(LOOK_EVERY) {
+                    level.look_around();
+                }
             }
             publish(worker, level);
         }
@@ -171,33 +176,41 @@ impl<M: PlainModel> PlainSpace<'_, M> {
             worker.record_panic(last_step(level, at), &panic);
             return Some(());
         }
-        if at < AUDITED || at.is_multiple_of(AUDITED) {
+        if at < AUDITED || at.is_multiple_of(AUDITED * AUDITED) {
             self.audit(state, actions);
         }
-        for (index, action) in actions.drain(..).enumerate() {
-            if worker.own >= PUBLISH_EVERY {
-                publish_states(worker, level);
-                new += PUBLISH_EVERY;
-                // The table has a margin for a few hundred successors. A state with more is expanded again later.
-                if new > 2 * PUBLISH_EVERY
-                    && level.totals.words() > level.known.visited.slots() as u64 / 5 * 4
-                {
-                    worker.tally.generated = generated;
-                    worker.log.edges.truncate(first_edge);
-                    return None;
+        let (mut rest, mut current) = (actions.drain(..).enumerate(), (0, 0));
+        // After a panic, the remaining actions are taken too.
+        while let Err(panic) = catch(|| {
+            for (index, action) in &mut rest {
+                current = (index, if has_edges { self.class(&action) } else { 0 });
+                let Some(next) = self.next(state, action) else { continue };
+                let to = self.add(worker, level, next, at, |fingerprint| step_id(index, fingerprint));
+                if has_edges {
+                    worker.log.edges.push(Edge { to, class: current.1 });
+                }
+                if worker.own >= PUBLISH_EVERY {
+                    publish_states(worker, level);
+                    new += PUBLISH_EVERY;
+                    // The table has a margin for a few hundred successors. A state with more is expanded again later.
+                    if new > 2 * PUBLISH_EVERY
+                        && level.totals.words() > level.known.visited.slots() as u64 / 5 * 4
+                    {
+                        break;
+                    }
                 }
             }
-            let class = has_edges.then(|| self.class(&action));
-            let step = catch(|| {
-                let next = self.next(state, action)?;
-                Some(self.add(worker, level, next, at, |fingerprint| step_id(index, fingerprint)))
-            });
-            let to = step.unwrap_or_else(|panic| {
-                let last = LastStep { parent: at, via: step_id(index, 0), ..last_step(level, at) };
-                worker.record_panic(last, &panic);
-                Some(NONE)
-            });
-            worker.log.edges.extend(to.zip(class).map(|(to, class)| Edge { to, class }));
+        }) {
+            worker.record_panic(
+                LastStep { parent: at, via: step_id(current.0, 0), ..last_step(level, at) },
+                &panic,
+            );
+            worker.log.edges.extend(has_edges.then_some(Edge { to: NONE, class: current.1 }));
+        }
+        if rest.len() > 0 {
+            worker.tally.generated = generated;
+            worker.log.edges.truncate(first_edge);
+            return None;
         }
         if has_edges {
             worker.log.close(at, first_edge);
@@ -229,7 +242,9 @@ impl<M: PlainModel> PlainSpace<'_, M> {
         level.known.records.link(at, parent, via(fingerprint).0);
         if !level.defers {
             self.check(worker, level, at, &state);
-            self.frontier.put(at, state);
+            if !level.is_last {
+                self.frontier.put(at, state);
+            }
         }
         at
     }

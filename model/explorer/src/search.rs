@@ -35,6 +35,7 @@ pub(crate) mod worker;
 
 use std::ops::Range;
 use std::path::Path;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
@@ -65,8 +66,8 @@ const UNIT_STATES: u32 = 256;
 /// Number of states at which liveness is first decided, and the factor from one decision to the next. So a search
 /// without end finds its violations too.
 const DECIDE_AT: (u64, u64) = (1 << 14, 8);
-/// Number of units that are expanded at once where there are no threads.
-const STRETCH_UNITS: usize = 4;
+/// Number of new states that count as a millisecond where there is no clock.
+const STATES_PER_MILLI: u64 = 50;
 /// Interval between progress reports.
 pub(crate) const PROGRESS_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -95,8 +96,10 @@ pub(crate) struct Search<'a, const W: usize, C = Caches<'a, W>> {
     pub goals: Chunks<AtomicU64>,
     /// States of the level that is being expanded.
     pub last_level: Vec<Range<u32>>,
-    /// Time of the last report of progress between levels.
-    pub last_look: Instant,
+    /// Time at which a thread last looked at the limits, in milliseconds since the start.
+    pub last_look: AtomicU64,
+    /// Limit that a thread has noticed since the last pause.
+    pub noticed: OnceLock<Limit>,
     /// Number of states and steps before the current level.
     pub level_before: (u64, u64),
     /// Time of the last checkpoint, or of the start if there is none.
@@ -118,9 +121,8 @@ pub(crate) struct Search<'a, const W: usize, C = Caches<'a, W>> {
     pub start: Instant,
 }
 
-/// Function that the main thread calls while the workers expand states. It waits for about the given time, and returns
-/// whether they must pause.
-pub(crate) type Wait<'w, S> = dyn FnMut(&S, Duration) -> Result<bool, Error> + 'w;
+/// Function that exchanges messages with other processes while the workers expand states. Returns whether they must pause.
+pub(crate) type Pump<'p, S> = &'p mut dyn FnMut(&S) -> Result<bool, Error>;
 
 /// Progress of the other processes in a distributed exploration.
 #[derive(Default)]
@@ -153,7 +155,8 @@ impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
             reported: 0,
             goals: Chunks::new(),
             last_level: Vec::new(),
-            last_look: Instant::now(),
+            last_look: AtomicU64::new(0),
+            noticed: OnceLock::new(),
             level_before: (0, 0),
             last_checkpoint: Instant::now(),
             distribution: Distribution::default(),
@@ -274,6 +277,8 @@ impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
             next_unit: AtomicUsize::new(0),
             left: Mutex::default(),
             pause: AtomicBool::new(false),
+            must_pause: &|| self.must_pause(),
+            is_last: self.settings.max_depth == Some(self.depth),
             totals: &self.totals,
             max_words: self.max_words(),
             is_full: AtomicBool::new(false),
@@ -296,10 +301,7 @@ impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
             if self.limit.is_some() || self.error().is_some() {
                 return Ok(left);
             }
-            left = self.expand(&left, None, &mut |search, interval| {
-                std::thread::park_timeout(interval);
-                Ok(search.due_checkpoint().is_some())
-            })?;
+            left = self.expand(&left, None)?;
             if self.limit == Some(Limit::Memory) && self.can_spill() {
                 self.limit = None;
                 self.spill_table()?;
@@ -390,65 +392,60 @@ impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
     pub fn expand(
         &mut self,
         units: &[Range<u32>],
-        partition: Option<&Partition<W>>,
-        wait: &mut Wait<Self>,
+        others: Option<(&Partition<W>, Pump<Self>)>,
     ) -> Result<Vec<Range<u32>>, Error> {
-        // Without a thread that watches, limits are checked and progress is reported between short stretches of work.
-        let (units, later) =
-            units.split_at(if HAS_THREADS { units.len() } else { units.len().min(STRETCH_UNITS) });
-        let (limit, left) = self.with_level(units, partition, |search, workers, level| {
-            let limit = if !HAS_THREADS || (partition.is_none() && states(units) < search.facts.parallel_min)
-            {
-                search.work(level, || search.space.expand(&mut workers[0], level));
-                Ok(None)
-            } else {
-                search.run_threads(workers, level, wait)
-            };
+        let (partition, pump) = others.unzip();
+        let left = self.with_level(units, partition, |search, workers, level| {
+            let threads =
+                if HAS_THREADS && states(units) >= search.facts.parallel_min { workers.len() } else { 1 };
+            search.run_threads(&mut workers[..threads.min(units.len())], level, pump)?;
             let next = level.next_unit.load(Ordering::Relaxed).min(units.len());
-            (limit, [&level.left.lock(), &units[next..], later].concat())
-        });
-        let mut limit = limit?;
-        if !HAS_THREADS || self.last_look.elapsed() >= PROGRESS_INTERVAL {
-            self.last_look = Instant::now();
-            limit = limit.or(self.look_around());
-        }
-        self.limit = self.is_full.then_some(Limit::States).or(limit).or_else(|| self.reached_limit());
+            Ok([&level.left.lock(), &units[next..]].concat())
+        })?;
+        let noticed = self.noticed.take();
+        self.limit = self.is_full.then_some(Limit::States).or(noticed).or_else(|| self.reached_limit());
         Ok(split(&left))
     }
 
-    /// Runs a thread for each worker. Reports progress until all have finished, and tells them to pause if there is a
-    /// reason. Returns the limit that was reached, if any.
+    /// Runs each worker on a thread. The current thread is one of them, unless it has to `pump`.
     fn run_threads(
         &self,
         workers: &mut [Worker<C>],
         level: &Level<W>,
-        wait: &mut Wait<Self>,
-    ) -> Result<Option<Limit>, Error> {
-        let threads = workers.len().min(level.units.len());
-        let (running, watcher) = (&AtomicUsize::new(threads), &std::thread::current());
+        pump: Option<Pump<Self>>,
+    ) -> Result<(), Error> {
+        let run = |worker| self.work(level, || self.space.expand(worker, level));
+        let (here, elsewhere) = workers.split_at_mut(usize::from(pump.is_none()));
         std::thread::scope(|scope| {
-            for worker in &mut workers[..threads] {
-                scope.spawn(move || {
-                    self.work(level, || self.space.expand(worker, level));
-                    running.fetch_sub(1, Ordering::Release);
-                    watcher.unpark();
-                });
+            let threads: Vec<_> = elsewhere.iter_mut().map(|worker| scope.spawn(|| run(worker))).collect();
+            here.iter_mut().for_each(run);
+            let Some(pump) = pump else { return Ok(()) };
+            while !threads.iter().all(std::thread::ScopedJoinHandle::is_finished) {
+                let pauses = pump(self);
+                level.pause.fetch_or(pauses != Ok(false) || self.must_pause(), Ordering::Relaxed);
+                pauses?;
             }
-            let (mut limit, mut interval, mut reported) = (None, Duration::from_micros(200), Instant::now());
-            while running.load(Ordering::Acquire) > 0 {
-                let waited = wait(self, interval);
-                if reported.elapsed() >= interval {
-                    interval = (interval * 2).min(PROGRESS_INTERVAL);
-                    reported = Instant::now();
-                    limit = limit.or(self.look_around()).or_else(|| self.reached_limit());
-                }
-                if waited != Ok(false) || limit.is_some() || self.error().is_some() {
-                    level.pause.store(true, Ordering::Relaxed);
-                }
-                waited?;
-            }
-            Ok(limit)
+            Ok(())
         })
+    }
+
+    /// Returns whether there is a reason to pause, and reports the progress. Threads call this after every few states. It
+    /// does something only once in a millisecond.
+    fn must_pause(&self) -> bool {
+        let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
+        let now = if HAS_THREADS { millis(self.start.elapsed()) } else { self.counts().0 / STATES_PER_MILLI };
+        if now <= self.last_look.load(Ordering::Relaxed) {
+            return false;
+        }
+        let (before, mut limit) = (self.last_look.fetch_max(now, Ordering::Relaxed), self.reached_limit());
+        if now / millis(PROGRESS_INTERVAL) > before / millis(PROGRESS_INTERVAL) {
+            self.settings.show(&self.progress());
+            // The allocator may keep what was freed when the search moved to disk.
+            let max = self.settings.max_resident.filter(|_| !self.files.as_ref().is_some_and(Files::defers));
+            limit = limit.or(max.filter(|max| memory::current() >= *max).map(|_| Limit::Memory));
+        }
+        let is_limited = limit.map(|limit| self.noticed.get_or_init(|| limit)).is_some();
+        is_limited || self.due_checkpoint().is_some() || self.facts.error.get().is_some()
     }
 
     /// Returns the limit that is reached, if any.
@@ -458,13 +455,6 @@ impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
         let states = self.counts().0 + new * self.others.count;
         let is_full = || settings.max_memory.is_some_and(|max| self.bytes() >= max);
         settings.reached_limit(self.start, states).or_else(|| is_full().then_some(Limit::Memory))
-    }
-
-    /// Reports the progress. Returns the memory limit if the whole process has reached it, and is not yet on disk.
-    fn look_around(&self) -> Option<Limit> {
-        self.settings.show(&self.progress());
-        let max = self.settings.max_resident.filter(|_| !self.files.as_ref().is_some_and(Files::defers))?;
-        (self.start.elapsed() >= PROGRESS_INTERVAL && memory::current() >= max).then_some(Limit::Memory)
     }
 
     pub fn progress(&self) -> Progress {

@@ -59,6 +59,7 @@ const NAMES: [&str; 7] = [
 pub(crate) struct Watchdog(Mutex<Vec<(Weak<AtomicU64>, u64, u32)>>);
 
 impl Call {
+    #[inline]
     fn code(self) -> u64 {
         match self {
             Call::Actions => 1,
@@ -79,6 +80,7 @@ pub(crate) fn during<T>(call: Call, code: impl FnOnce() -> T) -> T {
     /// Restores the code of the enclosing call, also after a panic.
     struct Return(u64);
     impl Drop for Return {
+        #[inline]
         fn drop(&mut self) {
             record(self.0);
         }
@@ -88,6 +90,7 @@ pub(crate) fn during<T>(call: Call, code: impl FnOnce() -> T) -> T {
 }
 
 /// Sets the code of this thread's running call, and returns the previous one.
+#[cold]
 fn record(code: u64) -> u64 {
     ACTIVITY.with_borrow(|activity| {
         let Some(activity) = activity else { return 0 };

@@ -110,7 +110,7 @@ impl<S: System> Explorer<'_, S> {
         };
         Permutation::check_group(&group, actors).map_err(Error::NotSymmetric)?;
         let mut reductions =
-            settings.reductions.possible_for(system, properties.facts.reads_states || needs_graph);
+            settings.reductions.possible_for(system, properties.facts.of_states != 0 || needs_graph);
         // Each process knows other actor states, so they could disagree about the premises.
         reductions.term_order &= settings.cluster.is_none();
         let rewrites = self.symmetry.as_ref();

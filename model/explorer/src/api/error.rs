@@ -28,13 +28,14 @@ pub enum Error {
     NeedsGraph(&'static str),
     /// A plain model did not repeat a path.
     #[error(
-        "the model does not repeat its steps: it is not deterministic, or has changed since the checkpoint"
+        "the model does not repeat its steps: it is not deterministic, `Hash` leaves out something that matters, or it \
+         has changed since the checkpoint"
     )]
     Changed,
     /// Two different actor states have the same hash.
     #[error(
         "two different actor states have the same hash. `Hash`, or for a `Node` the `Debug` text of its view, must \
-         cover everything that `PartialEq` compares:\n  {0}\n  {1}"
+         cover everything that `PartialEq` compares. (To merge such states, as stateright does, call `explore_model`.)\n  {0}\n  {1}"
     )]
     HashLoses(String, String),
     /// Two equal actor states have different hashes.

@@ -249,6 +249,7 @@ impl Tables {
     }
 
     /// Returns the sender and the receiver of a message.
+    #[inline]
     pub fn flow(&self, envelope: u32) -> (Id, Id) {
         self.envelopes.get(envelope).flow
     }

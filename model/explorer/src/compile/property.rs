@@ -34,8 +34,8 @@ pub(crate) struct PropertyList {
     pub reads_pairs: bool,
     /// True if a property reads the states of all actors together, without the network.
     pub reads_all: bool,
-    /// True if a property reads whole states.
-    pub reads_states: bool,
+    /// Bit set of the properties that read whole states.
+    pub of_states: u64,
 }
 
 impl PropertyList {
@@ -67,7 +67,9 @@ impl<S: System + ?Sized> Properties<S> {
         let facts = PropertyList {
             reads_pairs: list.iter().any(|property| matches!(property.reads, Reads::Pair(_))),
             reads_all: list.iter().any(|property| matches!(property.reads, Reads::All(_))),
-            reads_states: list.iter().any(|property| matches!(property.reads, Reads::State(_))),
+            of_states: list
+                .iter()
+                .rfold(0, |bits, property| bits << 1 | u64::from(matches!(property.reads, Reads::State(_)))),
             ..PropertyList::new(claims, PROPERTIES_MAX)?
         };
         Ok(Properties { list, facts })
@@ -81,11 +83,12 @@ impl<S: System + ?Sized> Properties<S> {
 
     /// Returns the same as `findings`, without evaluating the properties in the bit set `skipped`.
     pub fn findings_except(&self, skipped: u64, is_found: impl Fn(&Reads<S>, bool) -> bool) -> u32 {
-        let open = self.list.iter().enumerate().filter(|(at, _)| skipped >> at & 1 == 0);
-        open.fold(0, |bits, (at, property)| {
+        let mut bits = 0;
+        for (at, property) in self.list.iter().enumerate() {
             let evaluate = || is_found(&property.reads, property.expectation != Expectation::Always);
-            bits | u32::from(watchdog::during(Call::Property(at), evaluate)) << at
-        })
+            bits |= u32::from(skipped >> at & 1 == 0 && watchdog::during(Call::Property(at), evaluate)) << at;
+        }
+        bits
     }
 
     /// Returns the properties of single actors that this actor state violates or reaches, as a bit set.

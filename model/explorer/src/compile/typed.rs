@@ -77,6 +77,7 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
     }
 
     /// Returns the actor state with this number.
+    #[inline]
     pub fn local(&self, number: u32) -> &Local<S> {
         self.locals.get(number).get().expect("an assigned number")
     }
@@ -87,6 +88,7 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
     }
 
     /// Returns the message with this number.
+    #[inline]
     pub fn envelope(&self, number: u32) -> &Envelope<Msg<S>> {
         self.envelopes.get(number).get().expect("an assigned number")
     }

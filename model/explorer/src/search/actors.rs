@@ -202,6 +202,7 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
                 let block = at..unit.end.min(at + BLOCK);
                 at = block.end;
                 self.expand_block(level, block, &mut cells);
+                level.look_around();
             }
             if at < unit.end {
                 level.left.lock().push(at..unit.end);
@@ -450,11 +451,17 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
         }
         let (before, mut others) = (self.tally.fresh, 0);
         for (index, candidate) in batch.iter().enumerate() {
-            if self.own.machine.has_boundary && !self.is_within(level, candidate) {
-                continue;
+            let Candidate { fingerprint, check, ref state, .. } = *candidate;
+            let mut known = None;
+            if self.own.machine.has_boundary {
+                // Known states were within the boundary.
+                known = level.known.find(fingerprint, check, state);
+                if known.is_none() && !self.is_within(level, candidate) {
+                    continue;
+                }
             }
             let Some(at) = level.reserve(&mut self.cursor) else { break };
-            let known = level.known.insert(candidate.fingerprint, candidate.check, &candidate.state, at);
+            let known = known.or_else(|| level.known.insert(fingerprint, check, state, at));
             if let Some(&Some(edge)) = self.own.edges.get(index) {
                 self.log.edges[edge].to = known.unwrap_or(at);
             }
@@ -518,7 +525,7 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
             self.tally.full += self.own.orbit.orbit_size();
         }
         // The parent was evaluated under the same names, because a state is stored as it was first reached.
-        let findings = if machine.properties.goals != 0 {
+        let findings = if machine.properties.goals & !machine.properties.of_states != 0 {
             self.own.evaluator.of_parts(&candidate.state)
         } else if candidate.via == StepId::NEXT_TERM {
             self.own.evaluator.of_actors(cells, None)
@@ -559,13 +566,8 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
     }
 
     /// Returns whether the candidate is within the model's boundary. If not, the step is removed from the counts.
-    #[cold]
     fn is_within(&mut self, level: &Level<W>, candidate: &Candidate<W>) -> bool {
         let machine = self.own.machine;
-        // Known states were within the boundary.
-        if level.known.holds(candidate.fingerprint, candidate.check, &candidate.state) {
-            return true;
-        }
         let within = self.own.evaluator.is_within(&candidate.state[..=machine.actors]);
         self.record_property_panic(candidate);
         if !within {

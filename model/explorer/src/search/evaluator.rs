@@ -74,7 +74,7 @@ impl<'m> Evaluator<'m> {
 
     /// Evaluates the properties that read whole states, except the `skipped`. Returns the violated or reached ones.
     pub fn of_state(&mut self, state: &[u32], skipped: u64) -> u32 {
-        if !self.machine.properties.reads_states {
+        if self.machine.properties.of_states & !skipped == 0 {
             return 0;
         }
         catch(&mut self.panic, "a property", || self.whole_states.findings(state, skipped))

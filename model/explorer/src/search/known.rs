@@ -29,11 +29,17 @@ fn tag(fingerprint: u64) -> u64 {
     fingerprint << 32
 }
 
+/// Returns the number of the state in a word of exact mode.
+#[inline]
+#[expect(clippy::cast_possible_truncation, reason = "the low half is the number")]
+fn number(word: u64) -> u32 {
+    (word as u32).wrapping_sub(1)
+}
+
 impl<const W: usize> Known<'_, W> {
     /// Inserts a state under the number `at`, unless it is known. Returns `None` if it was new, and otherwise its
     /// number, which is only meaningful in exact mode.
     #[inline]
-    #[expect(clippy::cast_possible_truncation, reason = "the low half is the number")]
     pub fn insert(&self, fingerprint: u64, check: u64, state: &State<W>, at: u32) -> Option<u32> {
         // Most candidates are known, so the state is written only when a free slot was found. It is written before
         // its word becomes visible.
@@ -48,7 +54,7 @@ impl<const W: usize> Known<'_, W> {
             let word = fingerprint.max(1);
             self.visited.insert(table_key(fingerprint), word, write, |stored| stored == word)
         };
-        known.map(|word| (word as u32).wrapping_sub(1))
+        known.map(number)
     }
 
     /// Returns the parent of a state, and the step from there if it is stored.
@@ -56,20 +62,22 @@ impl<const W: usize> Known<'_, W> {
         self.records.predecessor(at).map_err(|(path, error)| Error::spill(path, &error))
     }
 
-    /// Returns whether the state is known.
-    pub fn holds(&self, fingerprint: u64, check: u64, state: &State<W>) -> bool {
-        if self.exact {
-            self.visited
-                .find(table_key(fingerprint), |stored| self.is_same(stored, fingerprint, check, state))
-        } else {
-            self.visited.find(table_key(fingerprint), |stored| stored == fingerprint.max(1))
-        }
+    /// Returns the same as `insert`, without inserting.
+    #[inline]
+    pub fn find(&self, fingerprint: u64, check: u64, state: &State<W>) -> Option<u32> {
+        let is_same = |stored| {
+            if self.exact {
+                self.is_same(stored, fingerprint, check, state)
+            } else {
+                stored == fingerprint.max(1)
+            }
+        };
+        self.visited.find(table_key(fingerprint), is_same).map(number)
     }
 
     #[inline]
-    #[expect(clippy::cast_possible_truncation, reason = "the low half is the number")]
     fn is_same(&self, stored: u64, fingerprint: u64, check: u64, state: &State<W>) -> bool {
-        let other = stored as u32 - 1;
+        let other = number(stored);
         (stored ^ tag(fingerprint)) >> 32 == 0
             && if self.symmetric {
                 self.records.check(other) == check

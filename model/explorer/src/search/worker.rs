@@ -31,6 +31,9 @@ pub(crate) struct Level<'a, const W: usize> {
     pub left: Mutex<Vec<Range<u32>>>,
     /// Tells threads to stop after the current state.
     pub pause: AtomicBool,
+    pub must_pause: &'a (dyn Fn() -> bool + Sync),
+    /// True if the new states are too deep to be expanded.
+    pub is_last: bool,
     pub totals: &'a Totals,
     /// Number of words in the table above which threads pause, so that the table can grow.
     pub max_words: u64,
@@ -79,6 +82,13 @@ impl<const W: usize> Level<'_, W> {
     pub fn take_unit(&self) -> Option<&Range<u32>> {
         let goes_on = !self.pause.load(Ordering::Relaxed);
         goes_on.then(|| self.units.get(self.next_unit.fetch_add(1, Ordering::Relaxed)))?
+    }
+
+    /// Requests a pause if there is a reason. Each thread must call this after every few states.
+    pub fn look_around(&self) {
+        if (self.must_pause)() {
+            self.pause.store(true, Ordering::Relaxed);
+        }
     }
 
     /// Counts new states, and other new words in the table. Requests a pause if it must grow.

@@ -48,6 +48,7 @@ pub(crate) fn fold(sum: u128, seed: u64) -> u64 {
 }
 
 /// Mixes 64 bits: a bijection in which every output bit depends on every input bit (the finalizer of `SplitMix64`).
+#[inline]
 pub(crate) fn mix(mut x: u64) -> u64 {
     x ^= x >> 30;
     x = x.wrapping_mul(0xbf58_476d_1ce4_e5b9);

@@ -87,14 +87,21 @@ impl Visited {
         }
     }
 
-    /// Returns whether the table contains a word for which `is_same` holds.
+    /// Returns the word for which `is_same` holds, if there is one.
     #[inline]
-    pub fn find(&self, key: u64, is_same: impl Fn(u64) -> bool) -> bool {
-        let buckets = self.buckets.len();
-        let home = self.home(key);
-        let slots = (home..buckets).chain(0..home).flat_map(|at| &self.buckets[at].0);
-        let words = slots.map(|slot| slot.load(Ordering::Acquire)).take_while(|&stored| stored != 0);
-        words.into_iter().any(is_same)
+    pub fn find(&self, key: u64, is_same: impl Fn(u64) -> bool) -> Option<u64> {
+        let mut at = self.home(key);
+        for _ in 0..self.buckets.len() {
+            for slot in &self.buckets[at].0 {
+                match slot.load(Ordering::Acquire) {
+                    0 => return None,
+                    stored if is_same(stored) => return Some(stored),
+                    _ => {}
+                }
+            }
+            at = if at + 1 == self.buckets.len() { 0 } else { at + 1 };
+        }
+        None
     }
 
     /// Inserts a word that is not in the table.

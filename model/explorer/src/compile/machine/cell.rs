@@ -58,12 +58,23 @@ impl Tables {
     /// sorted by sender, and then by arrival.
     pub fn messages(&self, cell: &Cell) -> MessageList {
         if self.network != NetworkKind::Set {
-            return cell.inbox.iter().copied().collect();
+            return MessageList::from_slice(&cell.inbox);
         }
         let actor = self.locals.get(cell.local).actor;
         let mut messages: MessageList = self.unpacked(actor, &cell.inbox).collect();
         messages.sort_unstable();
         messages
+    }
+
+    /// Calls `each` for the messages that are in only one of two cells of an actor, with true for those of `new`. Only for
+    /// duplicating networks.
+    #[inline]
+    pub fn each_difference(&self, actor: usize, old: &Cell, new: &Cell, mut each: impl FnMut(u32, bool)) {
+        for (first, at) in (0..).step_by(32).zip(0..old.inbox.len().max(new.inbox.len())) {
+            let [old, new] = [old, new].map(|cell| cell.inbox.get(at).copied().unwrap_or(0));
+            bits(old ^ new)
+                .for_each(|bit| each(self.arrivals[actor].message(first + bit), new >> bit & 1 == 1));
+        }
     }
 
     fn unpacked<'m>(&'m self, actor: usize, words: &'m [u32]) -> impl Iterator<Item = u32> + 'm {

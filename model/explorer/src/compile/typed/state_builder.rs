@@ -4,45 +4,85 @@
 //! states usually differ in one actor and a few messages. So the last state is kept, and only the differences are
 //! changed.
 
+use std::collections::VecDeque;
+use std::collections::btree_map::Entry;
+use std::mem::swap;
 use std::sync::Arc;
 
-use stateright::actor::{ActorModelState, Envelope, Network};
+use stateright::actor::{ActorModelState, Envelope, Network, RandomChoices, Timers};
 
 use super::TypedModel;
-use crate::api::system::{Msg, Reads, System};
+use crate::api::system::{Msg, Random, Reads, State, Storage, System, Timer};
 use crate::compile::inbox::NetworkKind;
-use crate::compile::machine::WholeStates;
+use crate::compile::machine::{Cell, WholeStates};
 use crate::watchdog::{self, Call};
+
+/// Number of actor states, and of histories, of which a thread keeps a copy.
+const SPARES: usize = 1 << 10;
+
+/// The parts of a whole state that belong to one actor.
+type Parts<S> = (Arc<State<S>>, Timers<Timer<S>>, RandomChoices<Random<S>>, Option<Storage<S>>);
+
+/// Copies of values with their numbers. Swapping one into the state is much faster than cloning it.
+struct Spares<T>(Vec<Option<(u32, Box<T>)>>);
 
 /// Builder of whole states. It keeps the last state, to change only the differences.
 pub(crate) struct StateBuilder<'m, S: System + ?Sized> {
     model: &'m TypedModel<'m, S>,
     /// The state `built` as ids: each actor's cell (its state and inbox), then the global part.
     numbers: Vec<u32>,
-    built: Option<ActorModelState<S::Actor, S::History>>,
+    cells: Vec<&'m Cell>,
+    built: Option<Box<ActorModelState<S::Actor, S::History>>>,
+    parts: Spares<Parts<S>>,
+    histories: Spares<S::History>,
+    /// Empty queues, to use their memory again.
+    queues: Vec<VecDeque<Msg<S>>>,
+}
+
+impl<T> Spares<T> {
+    fn new() -> Self {
+        Spares((0..SPARES).map(|_| None).collect())
+    }
+
+    /// Calls `swap`, which must replace the value with the number `new` by that with the number `old`.
+    fn exchange(&mut self, (old, new): (u32, u32), copy: impl FnOnce() -> T, swap: impl FnOnce(&mut T)) {
+        let spare = self.0[new as usize % SPARES].take_if(|(number, _)| *number == new);
+        let mut value = spare.map_or_else(|| Box::new(copy()), |(_, value)| value);
+        swap(&mut value);
+        self.0[old as usize % SPARES] = Some((old, value));
+    }
 }
 
 impl<'m, S: System + ?Sized> StateBuilder<'m, S> {
     pub fn new(model: &'m TypedModel<'m, S>) -> Self {
-        StateBuilder { model, numbers: Vec::new(), built: None }
+        let (numbers, cells, queues) = (Vec::new(), Vec::new(), Vec::new());
+        StateBuilder {
+            model,
+            numbers,
+            cells,
+            built: None,
+            parts: Spares::new(),
+            histories: Spares::new(),
+            queues,
+        }
     }
 
     /// Converts a state from numbers (the cell of each actor, then the global part) to stateright's representation.
     fn build(&mut self, state: &[u32]) -> &ActorModelState<S::Actor, S::History> {
         // The old state is taken out, so that nothing half changed remains if a clone in the model's code panics.
-        let full_state = match self.built.take() {
-            Some(mut full_state) => {
-                self.update(state, &mut full_state);
-                full_state
+        let mut full_state = self.built.take().unwrap_or_else(|| Box::new(self.create(state)));
+        for (at, &new) in state.iter().enumerate() {
+            match std::mem::replace(&mut self.numbers[at], new) {
+                old if old == new => {}
+                old if at == self.cells.len() => self.update_global((old, new), &mut full_state),
+                _ => self.update_actor(at, self.model.tables.cells.get(new), &mut full_state),
             }
-            None => self.create(state),
-        };
-        self.numbers.clear();
-        self.numbers.extend_from_slice(state);
+        }
         self.built.insert(full_state)
     }
 
-    fn create(&self, state: &[u32]) -> ActorModelState<S::Actor, S::History> {
+    #[cold]
+    fn create(&mut self, state: &[u32]) -> ActorModelState<S::Actor, S::History> {
         let (model, tables) = (self.model, &self.model.tables);
         let cells: Vec<_> = state[..tables.actors].iter().map(|&cell| tables.cells.get(cell)).collect();
         let locals: Vec<_> = cells.iter().map(|cell| model.local(cell.local)).collect();
@@ -58,6 +98,7 @@ impl<'m, S: System + ?Sized> StateBuilder<'m, S> {
             NetworkKind::Bag => Network::new_unordered_nonduplicating(envelopes),
             NetworkKind::Queues => Network::new_ordered(envelopes),
         };
+        (self.numbers, self.cells) = (state.to_vec(), cells);
         ActorModelState {
             actor_states: locals.iter().map(|local| Arc::clone(&local.state)).collect(),
             network,
@@ -69,37 +110,74 @@ impl<'m, S: System + ?Sized> StateBuilder<'m, S> {
         }
     }
 
-    fn update(&self, state: &[u32], full_state: &mut ActorModelState<S::Actor, S::History>) {
-        let (model, tables) = (self.model, &self.model.tables);
-        let actors = tables.actors;
-        for (actor, (&old, &new)) in self.numbers[..actors].iter().zip(state).enumerate() {
-            if old != new {
-                let (old, new) = (tables.cells.get(old), tables.cells.get(new));
-                if old.local != new.local {
-                    let (was, local) = (model.local(old.local), model.local(new.local));
-                    full_state.actor_states[actor] = Arc::clone(&local.state);
-                    if was.timers != local.timers {
-                        full_state.timers_set[actor] = local.timers_set();
-                    }
-                    if was.choices != local.choices {
-                        full_state.random_choices[actor] = local.random_choices();
-                    }
-                    full_state.crashed[actor] = local.crashed;
-                    full_state.actor_storages[actor].clone_from(&local.storage);
-                }
-                exchange(model, &mut full_state.network, &tables.messages(old), &tables.messages(new));
-            }
+    fn update_actor(
+        &mut self,
+        actor: usize,
+        new: &'m Cell,
+        state: &mut ActorModelState<S::Actor, S::History>,
+    ) {
+        let (model, old) = (self.model, std::mem::replace(&mut self.cells[actor], new));
+        if old.local != new.local {
+            let copy = || {
+                let local = model.local(new.local);
+                (Arc::clone(&local.state), local.timers_set(), local.random_choices(), local.storage.clone())
+            };
+            self.parts.exchange((old.local, new.local), copy, |parts| {
+                swap(&mut state.actor_states[actor], &mut parts.0);
+                swap(&mut state.timers_set[actor], &mut parts.1);
+                swap(&mut state.random_choices[actor], &mut parts.2);
+                swap(&mut state.actor_storages[actor], &mut parts.3);
+            });
+            state.crashed[actor] = new.crashed;
         }
-        let (old, new) = (self.numbers[actors], state[actors]);
-        if old != new {
-            full_state.history.clone_from(model.history(new));
-            let (old, new) = (tables.globals.get(old), tables.globals.get(new));
-            exchange(model, &mut full_state.network, &old.undeliverable, &new.undeliverable);
-            if let Network::UnorderedDuplicating(_, last) = &mut full_state.network
-                && old.last != new.last
-            {
-                *last = new.last.map(|at| model.envelope(at).clone());
-            }
+        if model.tables.network == NetworkKind::Set {
+            model.tables.each_difference(actor, old, new, |at, is_new| {
+                (if is_new { put } else { take })(&mut state.network, model.envelope(at));
+            });
+        } else {
+            self.update_messages(&mut state.network, &old.inbox, &new.inbox);
+        }
+    }
+
+    fn update_global(&mut self, (old, new): (u32, u32), state: &mut ActorModelState<S::Actor, S::History>) {
+        let model = self.model;
+        self.histories.exchange(
+            (old, new),
+            || model.history(new).clone(),
+            |history| swap(&mut state.history, history),
+        );
+        let (old, new) = (model.tables.globals.get(old), model.tables.globals.get(new));
+        self.update_messages(&mut state.network, &old.undeliverable, &new.undeliverable);
+        if let Network::UnorderedDuplicating(_, last) = &mut state.network
+            && old.last != new.last
+        {
+            *last = new.last.map(|at| model.envelope(at).clone());
+        }
+    }
+
+    /// Replaces the messages `old` by `new` in the network. Both are in the order of an inbox.
+    fn update_messages(&mut self, network: &mut Network<Msg<S>>, old: &[u32], new: &[u32]) {
+        let model = self.model;
+        let Network::Ordered(queues) = network else { return exchange(model, network, old, new) };
+        let start = old.iter().zip(new).take_while(|(a, b)| a == b).count();
+        let end =
+            old[start..].iter().rev().zip(new[start..].iter().rev()).take_while(|(a, b)| a == b).count();
+        // The messages between the common start and the common end are inserted before the old ones, which then go.
+        let position = |before: &[u32], flow| {
+            before.iter().rev().take_while(|&&at| model.tables.flow(at) == flow).count()
+        };
+        for at in start..new.len() - end {
+            let Envelope { src, dst, msg } = model.envelope(new[at]);
+            let queue = queues.entry((*src, *dst)).or_insert_with(|| self.queues.pop().unwrap_or_default());
+            queue.insert(position(&new[..at], (*src, *dst)), msg.clone());
+        }
+        for at in start..old.len() - end {
+            let flow = model.tables.flow(old[at]);
+            let Entry::Occupied(mut queue) = queues.entry(flow) else { unreachable!("it has a message") };
+            let later = old[at..].iter().take_while(|&&at| model.tables.flow(at) == flow).count();
+            let place = queue.get().len() - later;
+            queue.get_mut().remove(place);
+            self.queues.extend(queue.get().is_empty().then(|| queue.remove()));
         }
     }
 }
@@ -121,7 +199,7 @@ impl<S: System + ?Sized> WholeStates for StateBuilder<'_, S> {
     }
 }
 
-/// Replaces the messages `old` by `new` in the network.
+/// Replaces the messages `old` by `new` in a network without order.
 fn exchange<S: System + ?Sized>(
     model: &TypedModel<S>,
     network: &mut Network<Msg<S>>,
@@ -129,18 +207,6 @@ fn exchange<S: System + ?Sized>(
     new: &[u32],
 ) {
     let envelope = |at: u32| model.envelope(at);
-    if let Network::Ordered(queues) = network {
-        if old != new {
-            let flow = |at: u32| (envelope(at).src, envelope(at).dst);
-            for &at in old {
-                queues.remove(&flow(at));
-            }
-            for &at in new {
-                queues.entry(flow(at)).or_default().push_back(envelope(at).msg.clone());
-            }
-        }
-        return;
-    }
     let (mut old, mut new) = (old.iter().peekable(), new.iter().peekable());
     loop {
         match (old.peek().copied(), new.peek().copied()) {
@@ -168,7 +234,7 @@ fn take<M: Clone + Eq + std::hash::Hash>(network: &mut Network<M>, envelope: &En
             Some(copies) if *copies > 1 => *copies -= 1,
             _ => drop(bag.remove(envelope)),
         },
-        Network::Ordered(_) => unreachable!("queues are replaced as a whole"),
+        Network::Ordered(_) => unreachable!("queues have an order"),
     }
 }
 
@@ -179,6 +245,6 @@ fn put<M: Clone + Eq + std::hash::Hash>(network: &mut Network<M>, envelope: &Env
             Some(copies) => *copies += 1,
             None => drop(bag.insert(envelope.clone(), 1)),
         },
-        Network::Ordered(_) => unreachable!("queues are replaced as a whole"),
+        Network::Ordered(_) => unreachable!("queues have an order"),
     }
 }

@@ -113,10 +113,15 @@ impl<const W: usize> Search<'_, W> {
                 member.link.request_round_end();
                 break;
             }
-            left = self.expand(&left, Some(&partition), &mut |search, _| {
-                member.pump(search)?;
-                Ok(member.link.is_round_end_requested() || !search.has_room() || search.is_save_due(member))
-            })?;
+            left = self.expand(
+                &left,
+                Some((&partition, &mut |search| {
+                    member.pump(search)?;
+                    Ok(member.link.is_round_end_requested()
+                        || !search.has_room()
+                        || search.is_save_due(member))
+                })),
+            )?;
         }
         self.settle(member)?;
         Ok(left)

@@ -19,6 +19,7 @@ mod execution;
 pub mod raft;
 mod raft_properties;
 mod regression;
+mod terms;
 
 use std::fmt::Debug;
 use std::ops::RangeInclusive;
@@ -26,13 +27,14 @@ use std::sync::Arc;
 
 use raftlab_viewer::stream::{Kind, ServerState};
 use stateright::Expectation;
-use stateright::actor::{ActorModel, ActorModelAction, Id, LossyNetwork};
+use stateright::actor::{ActorModel, ActorModelAction, Envelope, Id, LossyNetwork};
 
 use self::actor::number;
 pub use self::actor::{Event, NodeState, Replay, WithText};
 pub use self::audit::Audit;
 use self::raft::{Raft, RaftState};
 use crate::api::error::Error;
+use crate::api::reductions::Terms;
 use crate::api::report::RESTART;
 use crate::api::symmetry::Permutation;
 use crate::api::system::{Action, Discovery, Msg, Property, Reads, State, System, Timer, show};
@@ -127,6 +129,7 @@ pub trait Node: Sized + 'static {
 
     /// Returns whether a node with this view ignores this message, now and forever, such as one from an old term. The
     /// explorer then discards the message, which makes the exploration much shorter. By default, it discards none.
+    /// For Raft, implement [`Raft::term`] instead.
     fn is_dead(_view: &Self::View, _from: u64, _message: &Self::Message) -> bool {
         false
     }
@@ -265,7 +268,7 @@ pub enum Network {
 type OfViews<N> = fn(&[&<N as Node>::View]) -> bool;
 
 /// Condition on an input.
-type OfInput<N> = fn(&<N as Node>::Input) -> bool;
+type OfInput<N> = Arc<dyn Fn(&<N as Node>::Input) -> bool + Send + Sync>;
 
 /// A cluster of nodes to explore: what can happen, how often, and what must hold.
 ///
@@ -278,12 +281,19 @@ pub struct Nodes<N: Node> {
     properties: Vec<(Expectation, &'static str, OfViews<N>)>,
     /// Imports of a regression test, and the function that starts a node.
     test: Option<(String, String)>,
+    /// Number of random executions in the audit before an exploration.
+    audit_executions: u64,
+    /// [`Raft::term`].
+    term: fn(&N::Message) -> Option<u64>,
+    /// [`Raft::newer_term`].
+    newer_term: fn(u64) -> Option<N::Message>,
 }
 
 impl<N: Node> Nodes<N> {
     /// Describes a cluster of `count` nodes. `start` starts the node with the given id.
     pub fn new(count: u64, start: impl Fn(u64) -> N + Send + Sync + 'static) -> Nodes<N> {
-        let actor = Replay { start: Arc::new(start), raft: None, restarts: false, limits: Vec::new() };
+        let (start, lifetimes) = (Arc::new(start), Arc::default());
+        let actor = Replay { start, raft: None, restarts: false, limits: Vec::new(), lifetimes };
         let actors: Vec<_> = (0..count).map(|_| actor.clone()).collect();
         let nodes = Nodes {
             symmetries: vec![Permutation::identity(actors.len())],
@@ -291,6 +301,9 @@ impl<N: Node> Nodes<N> {
             restarts: 0,
             properties: Vec::new(),
             test: None,
+            audit_executions: audit::EXECUTIONS,
+            term: |_| None,
+            newer_term: |_| None,
         };
         nodes.network(Network::default())
     }
@@ -308,8 +321,16 @@ impl<N: Node> Nodes<N> {
     /// Limits the inputs for which `applies` returns true: in one execution, all nodes together get at most `max` of
     /// them. If several limits apply to an input, only the first one counts.
     #[must_use]
-    pub fn limit(mut self, max: u32, applies: OfInput<N>) -> Self {
-        self.model.actors.iter_mut().for_each(|actor| actor.limits.push((max, applies)));
+    pub fn limit(mut self, max: u32, applies: impl Fn(&N::Input) -> bool + Send + Sync + 'static) -> Self {
+        let applies: OfInput<N> = Arc::new(applies);
+        self.model.actors.iter_mut().for_each(|actor| actor.limits.push((max, Arc::clone(&applies))));
+        self
+    }
+
+    /// Sets the number of random executions in the [audit](Nodes::audit) before each exploration. By default, it is 500.
+    #[must_use]
+    pub fn audit_executions(mut self, executions: u64) -> Self {
+        self.audit_executions = executions;
         self
     }
 
@@ -334,6 +355,9 @@ impl<N: Node> Nodes<N> {
     /// The nodes must start alike, and treat all ids alike: the lowest one must not win a tie, for example. Neither may
     /// conditions and limits depend on ids. If views, messages or inputs contain ids, implement [`Node::rename_view`]
     /// and the methods below it. The exploration ends with [`Error::NotSymmetric`] if it notices a mistake.
+    ///
+    /// Ids cannot be replaced reliably in text, where sets and maps also keep their old order. So a view that is the
+    /// `Debug` text of a library's state gets no symmetry: copy the fields that contain ids into a struct.
     ///
     /// # Panics
     ///
@@ -391,6 +415,7 @@ impl<N: Node> Nodes<N> {
         for actor in &mut self.model.actors {
             actor.raft = Some(N::raft);
         }
+        (self.term, self.newer_term) = (N::term, N::newer_term);
         self
     }
 }
@@ -458,7 +483,16 @@ impl<N: Node> System for Nodes<N> {
     }
 
     fn is_dead(&self, _: Id, state: &State<Self>, sender: Id, message: &Msg<Self>) -> bool {
-        N::is_dead(&state.view, number(sender), &message.value)
+        N::is_dead(&state.view, number(sender), &message.value) || self.is_too_old(state, message)
+    }
+
+    fn corrects_dead(&self, states: &[(Id, &State<Self>)], messages: &[&Envelope<Msg<Self>>]) -> bool {
+        self.correct_lifetimes(states, messages)
+    }
+
+    fn terms(&self) -> Option<&dyn Terms<Replay<N>>> {
+        // The user's conditions may compare nodes in different terms, which term order never shows together.
+        (self.properties.is_empty() && (self.newer_term)(1).is_some()).then_some(self)
     }
 
     fn removes_dead(&self) -> bool {
@@ -482,7 +516,7 @@ impl<N: Node> System for Nodes<N> {
     }
 
     fn audit(&self) -> Result<(), Error> {
-        Nodes::audit(self, audit::EXECUTIONS).map(|_| ())
+        self.audit_until(self.audit_executions, audit::PANICS_MAX).map(|_| ())
     }
 
     fn regression_test(&self, violation: &Discovery<Self>) -> Option<String> {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::api::error::{ACTORS_MAX, Error};
 use crate::api::reductions::Reductions;
-use crate::api::report::{Progress, Report};
+use crate::api::report::{Limit, Progress, Report};
 #[cfg(feature = "distributed")]
 use crate::api::settings::Cluster;
 use crate::api::settings::{Mode, Settings, Spill};
@@ -200,6 +200,13 @@ impl<'a, S: System> Explorer<'a, S> {
             seed,
         );
         let mut numbered = search(settings, model.machine())?;
+        if matches!(numbered.limit, None | Some(Limit::Violation)) && model.corrects_dead() {
+            if settings.resume.is_some() || settings.cluster.is_some() {
+                return Err(Error::NotDead("search again in one process, and without `resume`".into()));
+            }
+            drop(model);
+            return self.run_unguarded();
+        }
         if numbered.limit.is_none() {
             let began = Instant::now();
             numbered.premise_pairs = model.audit_other_terms(numbered.progress.states, settings.threads);

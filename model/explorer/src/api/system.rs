@@ -173,6 +173,12 @@ pub trait System: Sync {
         false
     }
 
+    /// Lets a system that guesses [`System::is_dead`] test its guess on all actor states and messages of a search.
+    /// Returns true if the guess was wrong and is now corrected. The search then starts again.
+    fn corrects_dead(&self, _states: &[(Id, &State<Self>)], _messages: &[&Envelope<Msg<Self>>]) -> bool {
+        false
+    }
+
     /// Returns the terms of the protocol, if it can be searched in [term order](crate::Reductions::term_order).
     fn terms(&self) -> Option<&dyn Terms<Self::Actor>> {
         None

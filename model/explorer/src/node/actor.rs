@@ -9,6 +9,7 @@ use std::sync::Arc;
 use stateright::actor::{Actor, Id, Out, model_timeout};
 
 use super::raft::{RaftState, Record};
+use super::terms::Lifetimes;
 use super::{Node, OfInput};
 use crate::api::symmetry::Permutation;
 use crate::compile::sort::sort_short;
@@ -23,6 +24,13 @@ pub struct WithText<T> {
     /// The value.
     pub value: T,
     text: Arc<str>,
+}
+
+impl<T> WithText<T> {
+    /// Returns the first word of the text, which is the type of a message.
+    pub(super) fn first_word(&self) -> &str {
+        self.text.split([' ', '(', '{']).next().unwrap_or_default()
+    }
 }
 
 impl<T: PartialEq> PartialEq for WithText<T> {
@@ -83,7 +91,7 @@ pub(super) type EventOf<N> = Event<MessageOf<N>, InputOf<N>>;
 /// Messages of a node of type `N`, each with its receiver.
 pub(super) type Sent<N> = Vec<(u64, MessageOf<N>)>;
 
-fn message<N: Node>(value: N::Message) -> MessageOf<N> {
+pub(super) fn message<N: Node>(value: N::Message) -> MessageOf<N> {
     WithText { text: N::show(&value).into(), value }
 }
 
@@ -161,7 +169,7 @@ pub struct NodeState<N: Node> {
     /// The part of the node's state that affects its future behaviour, from `Node::view`.
     pub view: N::View,
     /// Hash of the view's text.
-    key: u128,
+    pub(super) key: u128,
     /// Inputs that are possible, sorted.
     inputs: Vec<InputOf<N>>,
     /// The view as the properties of Raft read it, if they are checked.
@@ -214,12 +222,14 @@ pub struct Replay<N: Node> {
     pub(super) restarts: bool,
     /// Limits of [`Nodes::limit`](super::Nodes::limit).
     pub(super) limits: Vec<(u32, OfInput<N>)>,
+    /// Lifetimes of messages, which all nodes share.
+    pub(super) lifetimes: Arc<Lifetimes>,
 }
 
 impl<N: Node> Clone for Replay<N> {
     fn clone(&self) -> Self {
-        let Replay { start, raft, restarts, limits } = self;
-        Replay { start: Arc::clone(start), raft: *raft, restarts: *restarts, limits: limits.clone() }
+        let (start, lifetimes) = (Arc::clone(&self.start), Arc::clone(&self.lifetimes));
+        Replay { start, lifetimes, limits: self.limits.clone(), ..*self }
     }
 }
 
@@ -240,14 +250,19 @@ fn take_messages<N: Node>(node: &mut N) -> Sent<N> {
 }
 
 /// Executes an event at a node. Returns the node, and the messages that it sends.
-pub(super) fn happen<N: Node>(mut node: N, event: &EventOf<N>) -> (N, Sent<N>) {
+pub(super) fn happen<N: Node>(node: N, event: &EventOf<N>) -> (N, Sent<N>) {
+    let mut node = apply(node, event);
+    let sent = take_messages(&mut node);
+    (node, sent)
+}
+
+fn apply<N: Node>(mut node: N, event: &EventOf<N>) -> N {
     match event {
         Event::Deliver { from, message } => node.deliver(*from, message.value.clone()),
         Event::Input(input) => node.input(&input.value),
         Event::Restart => node = node.restart(),
     }
-    let sent = take_messages(&mut node);
-    (node, sent)
+    node
 }
 
 impl<N: Node> Replay<N> {
@@ -260,7 +275,18 @@ impl<N: Node> Replay<N> {
 
     /// Rebuilds the state of node `id`: starts a new node, and replays `events` on it.
     pub(super) fn recreate(&self, id: u64, events: &[EventOf<N>]) -> N {
-        events.iter().fold(self.start(id).0, |node, event| happen(node, event).0)
+        let mut node = self.start(id).0;
+        for event in events {
+            node = apply(node, event);
+            // These messages were sent long ago, so they need no texts.
+            node.take_messages();
+        }
+        node
+    }
+
+    /// Returns a running node in this state.
+    pub(super) fn restore(&self, id: Id, state: &NodeState<N>) -> N {
+        self.recreate(number(id), &state.past.events())
     }
 
     /// Returns the index in `limits` of the first limit that applies to `input`, if any.
@@ -306,7 +332,7 @@ impl<N: Node> Replay<N> {
     pub(super) fn restart_matters(&self, id: Id, state: &NodeState<N>) -> bool {
         let _printing = Print::Once.set();
         let matters = || {
-            let (node, sent) = happen(self.recreate(number(id), &state.past.events()), &Event::Restart);
+            let (node, sent) = happen(self.restore(id, state), &Event::Restart);
             !sent.is_empty() || node.view() != state.view
         };
         catch(matters).unwrap_or(true)
@@ -321,15 +347,18 @@ impl<N: Node> Replay<N> {
         sort_short(&mut inputs, Ord::cmp);
         let past = state.past.then(Step::Renaming(by.clone()));
         // Entries can name nodes. Those that have left the view can only be renamed by repeating the past.
-        let record = self.record(new_id(number(id), by), &past);
+        let record = Record { led: state.record.led.clone(), ..self.record(new_id(number(id), by), &past) };
         NodeState { inputs, key: view_key(&view), view, raft, record, past }
     }
 
-    fn step(&self, id: Id, state: &mut Cow<NodeState<N>>, event: EventOf<N>, out: &mut Out<Self>) {
+    pub(super) fn step(&self, id: Id, state: &mut Cow<NodeState<N>>, event: EventOf<N>, out: &mut Out<Self>) {
         let _printing = Print::Once.set();
-        let before = self.recreate(number(id), &state.past.events());
+        let before = self.restore(id, state);
         let (node, sent) = happen(before, &event);
         let next = self.state(&node, Some(state), state.past.then(Step::Event(event.clone())));
+        if let Some((before, after)) = state.raft.as_ref().zip(next.raft.as_ref()) {
+            self.lifetimes.record_step(before, after);
+        }
         send(sent, out);
         // Each possible input is modelled as a stateright timer. The timer that just fired is no longer set.
         for gone in state.inputs.iter().filter(|input| !next.inputs.contains(input)) {

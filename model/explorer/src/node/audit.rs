@@ -20,6 +20,8 @@ use crate::panics::{Print, catch};
 
 /// Number of random executions before each exploration.
 pub(super) const EXECUTIONS: u64 = 500;
+/// Number of panics that end the audit before an exploration. The exploration will find them, and each can be slow.
+pub(super) const PANICS_MAX: u64 = 5;
 /// Sampling rate: the audit compares about one in this many pairs of nodes with equal views.
 const SAMPLE_EVERY: usize = 4;
 /// Numbers of times that an input without a visible effect is repeated.
@@ -33,6 +35,8 @@ pub struct Audit {
     pub events: u64,
     /// Number of pairs of nodes that had equal views after different events, and were compared from there on.
     pub compared: u64,
+    /// Number of executions that ended with a panic.
+    pub panics: u64,
 }
 
 impl<N: Node> Nodes<N> {
@@ -46,11 +50,19 @@ impl<N: Node> Nodes<N> {
     ///
     /// Returns [`Error::View`] if it finds two such nodes, or [`Error::NotDead`].
     pub fn audit(&self, executions: u64) -> Result<Audit, Error> {
+        self.audit_until(executions, u64::MAX)
+    }
+
+    pub(super) fn audit_until(&self, executions: u64, panics_max: u64) -> Result<Audit, Error> {
         let mut audit = Audit::default();
         let mut known: HashMap<(u64, u128), Vec<EventOf<N>>> = HashMap::new();
         let (mut random, mut idle) = (Random(0), Idle::<N>::new());
         for _ in 0..executions {
-            let histories = execute(self, &mut random, &mut idle)?;
+            let (histories, has_panicked) = execute(self, &mut random, &mut idle)?;
+            audit.panics += u64::from(has_panicked);
+            if audit.panics == panics_max {
+                break;
+            }
             if !histories.is_empty() {
                 self.repeat_idle_input(&histories[random.below(histories.len())], &idle, &mut random)?;
             }

@@ -61,11 +61,12 @@ struct Execution<'a, N: Node> {
 }
 
 /// Runs the cluster at random, until nothing more can happen or a node panics. Inputs in `idle` are not tried again.
+/// Returns the histories, and whether a node has panicked.
 pub(super) fn execute<N: Node>(
     cluster: &Nodes<N>,
     random: &mut Random,
     idle: &mut Idle<N>,
-) -> Result<Vec<History<N>>, Error> {
+) -> Result<(Vec<History<N>>, bool), Error> {
     let mut execution = Execution {
         cluster,
         idle,
@@ -93,10 +94,14 @@ pub(super) fn execute<N: Node>(
         }
         let (place, event, flight) = events.swap_remove(random.below(events.len()));
         if !execution.step(place, event, flight)? {
-            break;
+            return Ok((execution.histories, true));
+        }
+        // If every message stayed in a duplicating network, most events would be duplicates.
+        if let Some(at) = flight.filter(|_| execution.network != NetworkKind::Set || random.below(4) > 0) {
+            execution.flights.remove(at);
         }
     }
-    Ok(execution.histories)
+    Ok((execution.histories, false))
 }
 
 impl<N: Node> Execution<'_, N> {
@@ -137,9 +142,6 @@ impl<N: Node> Execution<'_, N> {
             let Flight { from, message, is_dead, .. } = &self.flights[at];
             *is_dead || N::is_dead(&before, *from, &message.value)
         });
-        if let Some(at) = flight.filter(|_| self.network != NetworkKind::Set) {
-            self.flights.remove(at);
-        }
         let node = self.nodes[place].take().expect("a running node");
         let run = || {
             let _printing = Print::Once.set();
@@ -151,6 +153,9 @@ impl<N: Node> Execution<'_, N> {
         let is_ignored = matches!(&result, Ok((_, (view, _, sent))) if *view == before && sent.is_empty());
         if is_dead && !is_ignored {
             return Err(Error::NotDead(format!("n{id} {}", describe(&event))));
+        }
+        if let (Event::Deliver { message, .. }, false) = (&event, is_ignored) {
+            self.cluster.record_effect(&before, message);
         }
         let Ok((node, outcome)) = result else { return Ok(false) };
         match (&event, self.cluster.budget_of(&event)) {

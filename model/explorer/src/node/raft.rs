@@ -29,9 +29,46 @@ pub use super::raft_properties::{log_matching, state_machine_safety};
 pub trait Raft: Node {
     /// Returns the part of a view that every Raft server has.
     fn raft(view: &Self::View) -> RaftState;
+
+    /// Returns the term of a message, or `None` if it has none, which is the default.
+    ///
+    /// The explorer then discards *dead messages*, such as a vote that comes too late, and visits several times fewer
+    /// states. It learns from your code when each type of message is dead; the type is the first word of [`Node::show`].
+    /// After the search, it tests that on all states and messages, and searches again if it was wrong. So a bug that
+    /// needs a stale message is still found. In a distributed search, each process tests only what it has seen.
+    fn term(_message: &Self::Message) -> Option<u64> {
+        None
+    }
+
+    /// Returns a message that only tells its receiver of a higher term, such as a refused vote. Its sender is node 0,
+    /// which does not exist. By default, there is none.
+    ///
+    /// With this and [`Raft::term`], nodes can be searched in [term order](crate::Terms): use
+    /// [`Network::Duplicating`](crate::Network::Duplicating), add no conditions of your own, and pass
+    /// `Reductions { all_premises: true, ..Reductions::ALL }` to [`Explorer::reductions`](crate::Explorer::reductions).
+    /// Pre-vote breaks a premise, which ends the search with [`Error::NotOrdered`](crate::Error::NotOrdered).
+    fn newer_term(_term: u64) -> Option<Self::Message> {
+        None
+    }
 }
 
-/// State that every Raft server has.
+/// State that every Raft server has. Indexes start at 1. The [tutorial](crate::tutorial) fills it from a real library.
+///
+/// The safety properties read `role`, `term`, `snapshot`, `log` and `commit`. `vote` and `leader` are only shown.
+///
+/// ```
+/// use raftlab_explorer::raft::{Entry, Progress, RaftState, Role};
+///
+/// // The leader of term 2 has the entries 1 and 2. Node 3 has acknowledged the first, which is committed.
+/// let state = RaftState {
+///     role: Role::Leader,
+///     term: 2,
+///     log: vec![Entry::new(2, ""), Entry::new(2, "x=1")],
+///     commit: 1,
+///     progress: [(3, Progress::new(1, 2))].into(),
+///     ..RaftState::default()
+/// };
+/// ```
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct RaftState {
     /// Role.
@@ -48,7 +85,8 @@ pub struct RaftState {
     pub log: Vec<Entry>,
     /// commitIndex.
     pub commit: u64,
-    /// matchIndex and nextIndex of each follower. They only matter if the node is the leader.
+    /// matchIndex and nextIndex of each follower. They only matter if the node is the leader. Without them,
+    /// "nextIndex above matchIndex" is reported as not checked.
     pub progress: BTreeMap<u64, Progress>,
 }
 

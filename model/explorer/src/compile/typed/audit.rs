@@ -58,6 +58,14 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         }
     }
 
+    /// Calls [`System::corrects_dead`] with all actor states and messages.
+    pub fn corrects_dead(&self) -> bool {
+        let locals = (0..self.tables.locals.len()).map(|number| self.local(number));
+        let states: Vec<_> = locals.map(|local| (Id::from(local.actor), &*local.state)).collect();
+        let messages: Vec<_> = (0..self.tables.envelopes.len()).map(|number| self.envelope(number)).collect();
+        self.system.corrects_dead(&states, &messages)
+    }
+
     pub fn answer(&self, local: &Local<S>, event: Event, envelope: Option<&Envelope<Msg<S>>>) -> Answer<S> {
         catch(|| local.react(self.system, event, envelope))
     }

@@ -1,6 +1,7 @@
 //! The command line of `check`.
 
 mod bounds;
+mod node;
 mod search;
 
 use std::path::PathBuf;
@@ -13,6 +14,7 @@ use raftlab_cli::Common;
 use raftlab_core::Body;
 
 pub use self::bounds::BoundsArgs;
+pub use self::node::NodeArgs;
 pub use self::search::engine_name;
 use self::search::{EngineArgs, SearchArgs};
 
@@ -37,6 +39,7 @@ Examples:
   check run election           Run one check
   check weaken persist-vote    Disable a rule of Raft and see what breaks
   check replay counterexamples/commit-own-term.trace
+  check node -- python3 checks/check/examples/raft.py
 
 Exit codes:
    0  VERIFIED, or done
@@ -44,7 +47,7 @@ Exit codes:
    3  INCOMPLETE: no violation, but a limit stopped the search
   12  VIOLATED: a property does not hold
   15  VACUOUS: no violation, but the search missed something that it must reach
-  65  Invalid input file
+  65  Invalid input file, or the program of `check node` failed
   70  Bug in this program
   74  File or network error";
 
@@ -63,6 +66,8 @@ pub enum Command {
     Weaken(WeakenArgs),
     /// Test random executions of a cluster that is too large to explore completely
     Random(RandomArgs),
+    /// Explore your own Raft: a program in any language that speaks JSON lines
+    Node(NodeArgs),
     /// Replay a recorded counterexample and draw it
     Replay(ReplayArgs),
     /// Browse the states of a check in stateright's web Explorer

@@ -2,6 +2,7 @@
 
 pub mod explore;
 mod list;
+mod node;
 mod random;
 mod replay;
 mod run;
@@ -40,6 +41,7 @@ pub(crate) fn dispatch(Cli { command, common }: Cli, flags: String) -> Result<u8
         Some(Command::Run(args)) => return run::run(&args, context),
         Some(Command::Weaken(args)) => return weaken::weaken(&args, context),
         Some(Command::Random(args)) => return random::random(&args, context),
+        Some(Command::Node(args)) => return node::node(&args, context),
         Some(Command::Replay(args)) => return replay::replay(&args, context),
         Some(Command::Explore(args)) => explore::explore(&args, context)?,
         Some(Command::List { what }) => list::list(what, context),

@@ -5,6 +5,7 @@
 
 use std::hash::{BuildHasher, RandomState};
 use std::io::{IsTerminal, Write};
+use std::process::{Command, Stdio};
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
@@ -147,6 +148,12 @@ pub fn known_width() -> Option<usize> {
 /// separate columns.
 pub fn fit(text: &str) -> String {
     text.split('\n').map(fit_line).collect::<Vec<_>>().join("\n")
+}
+
+/// Opens a file or a URL in the browser. Errors are ignored, because this machine may have none.
+pub fn open_in_browser(target: impl AsRef<std::ffi::OsStr>) {
+    let program = if cfg!(target_os = "macos") { "open" } else { "xdg-open" };
+    let _ = Command::new(program).arg(target).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
 }
 
 /// Prints an error on stderr. In a pipe, it stays on one line.

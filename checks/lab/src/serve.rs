@@ -16,7 +16,6 @@ mod runs;
 use std::collections::VecDeque;
 use std::net::{AddrParseError, Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
@@ -110,9 +109,7 @@ pub fn serve(args: &ServeArgs, console: &Console) -> Result<u8, Failure> {
     console.print(&format!("open    {url}\n"));
     console.note("Press Ctrl-C to stop");
     if !args.no_open {
-        // This machine may have no browser.
-        let program = if cfg!(target_os = "macos") { "open" } else { "xdg-open" };
-        let _ = Command::new(program).arg(url).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
+        raftlab_cli::console::open_in_browser(url);
     }
     // stateright would take the files of a directory `ui` for the page of its Explorer.
     std::env::set_current_dir("/")?;

@@ -1,0 +1,54 @@
+//! Flags of `check node`.
+
+use std::time::Duration;
+
+use clap::Args;
+use raftlab_explorer::Network;
+use raftlab_units::duration_or_seconds;
+
+use super::{Choices, SWITCH, one_of};
+
+const NETWORKS: Choices<Network> = &[
+    ("set", Network::Duplicating, "Messages can be lost, delayed, reordered and duplicated"),
+    ("bag", Network::Unordered, "Messages can be lost, delayed and reordered"),
+    ("ordered", Network::OrderedLossy, "Messages can be lost and delayed"),
+];
+
+/// Arguments of `check node`.
+#[derive(Clone, Debug, Args)]
+#[command(after_help = "checks/check/NODE.md specifies what the program reads and writes.")]
+pub struct NodeArgs {
+    /// Program that runs a node, and its arguments
+    #[arg(last = true, required = true)]
+    pub program: Vec<String>,
+    /// Number of servers
+    #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=15))]
+    pub servers: u64,
+    /// Limits for all servers together, on restarts and on inputs by their first word, such as restart=1,heartbeat=2
+    /// [default: timeout=3, propose=1, and 0 for all others]
+    #[arg(long, value_name = "NAME=N", value_delimiter = ',', value_parser = limit)]
+    pub max: Vec<(String, u32)>,
+    /// Faults of the network
+    #[arg(long, value_name = "KIND", value_parser = one_of(NETWORKS), default_value = "set")]
+    pub network: Network,
+    /// Search one term after another, if the program allows it [default: on with --network set]
+    #[arg(long, value_name = "WHEN", value_parser = one_of(SWITCH))]
+    pub term_order: Option<bool>,
+    /// Number of random executions that test whether the view is complete
+    #[arg(long, value_name = "N", default_value_t = 200)]
+    pub audit: u64,
+    /// Stop the search after this time, such as 90s or 10m
+    #[arg(long, value_name = "TIME", value_parser = duration_or_seconds)]
+    pub timeout: Option<Duration>,
+    /// Time that the program has for one answer
+    #[arg(long, value_name = "TIME", value_parser = duration_or_seconds, default_value = "10s")]
+    pub answer_timeout: Duration,
+    /// Do not open a counterexample in the browser
+    #[arg(long)]
+    pub no_open: bool,
+}
+
+fn limit(text: &str) -> Result<(String, u32), &'static str> {
+    let parsed = text.split_once('=').and_then(|(name, max)| Some((name.to_string(), max.parse().ok()?)));
+    parsed.ok_or("write a name and a number, such as timeout=3")
+}

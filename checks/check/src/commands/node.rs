@@ -1,0 +1,155 @@
+//! `check node`: explores a Raft that runs in another process. `NODE.md` specifies what that process reads and writes.
+
+mod process;
+mod protocol;
+mod remote;
+
+use std::collections::BTreeMap;
+use std::io::IsTerminal;
+use std::sync::Arc;
+use std::time::Instant;
+
+use raftlab_checker::memory;
+use raftlab_checker::search::INTERRUPTED;
+use raftlab_cli::WriteOut;
+use raftlab_cli::console::{fit, open_in_browser};
+use raftlab_cli::rundir::RunDir;
+use raftlab_explorer::{Discovery, Error, Explorer, Nodes, Reductions, Report, explore};
+use raftlab_units::Failure;
+use raftlab_units::format::grouped;
+use raftlab_viewer::Verdict;
+use serde_json::json;
+
+use self::remote::{Program, Remote};
+use super::Context;
+use crate::cli::NodeArgs;
+use crate::report::paint;
+
+type Cluster = Nodes<Remote>;
+
+/// Explores the program, and prints the result.
+pub(super) fn node(args: &NodeArgs, context: &Context) -> Result<u8, Failure> {
+    let (dir, began) = (RunDir::create(context.common.out.as_deref(), "node")?, Instant::now());
+    let mut limits = BTreeMap::from([("timeout", 3), ("propose", 1), ("restart", 0)]);
+    limits.extend(args.max.iter().map(|(name, max)| (name.as_str(), *max)));
+    let program = Program::new(args);
+    let nodes = cluster(args, &limits, Arc::clone(&program));
+    let report = search(args, &nodes, &program, context)?;
+
+    let (states, offered) = (report.progress.states, program.inputs());
+    let is_unused = |name: &str| name != "restart" && limits[name] > 0 && !offered.contains(name);
+    let unused = args.max.iter().find(|(name, _)| is_unused(name));
+    let (verdict, why) = conclude(&report, &nodes, unused.map(|(name, _)| name));
+    let limits: BTreeMap<_, _> = offered.iter().map(|name| (name.as_str(), 0)).chain(limits).collect();
+    let bounds: Vec<_> = limits.iter().map(|(name, max)| format!("{name}={max}")).collect();
+    let order = if report.reductions.term_order { " · in term order" } else { "" };
+    let mut lines = vec![
+        format!("bounds  {} servers · {}", args.servers, bounds.join(" ")),
+        format!("search  {} states · {:.1} s{order}", grouped(states), began.elapsed().as_secs_f64()),
+    ];
+    let mut json = json!({"schema": "raftlab-node/1", "states": states, "reductions": report.reductions});
+    if let Some(violation) = report.violations().next() {
+        show(violation, &nodes, &dir, args, context)?;
+        if let Some(why) = &violation.message {
+            return Err(Failure::data(format!("in step {}, {why}", violation.path.len())));
+        }
+        json["violation"] = json!({"property": violation.property, "steps": violation.path.len()});
+    } else {
+        lines.extend(
+            report.unchecked.iter().map(|name| format!("note    not checked, for lack of data: {name}")),
+        );
+    }
+    lines.push(format!("VERDICT {}  {why}\n", paint(verdict, &context.console)));
+    if context.common.write_out != WriteOut::Json {
+        context.console.print(&fit(&lines.join("\n")));
+    }
+    context.finish(&dir, json, verdict, false)
+}
+
+fn cluster(args: &NodeArgs, limits: &BTreeMap<&str, u32>, program: Arc<Program>) -> Cluster {
+    let mut nodes = Nodes::new(args.servers, move |id| program.start(id)).raft().restarts(limits["restart"]);
+    for (&name, max) in limits {
+        let name = name.to_string();
+        nodes = nodes.limit(*max, move |input| input.name() == name);
+    }
+    nodes.limit(0, |_| true).network(args.network).audit_executions(args.audit)
+}
+
+/// Searches in term order if the program meets all premises, and otherwise without it.
+fn search(
+    args: &NodeArgs,
+    nodes: &Cluster,
+    program: &Program,
+    Context { console, .. }: &Context,
+) -> Result<Report<Cluster>, Failure> {
+    let run = |reductions| {
+        // More threads would only wait for the same processes.
+        let explorer = explore(nodes).threads(1).reductions(reductions).interrupt(&INTERRUPTED);
+        let explorer = args.timeout.into_iter().fold(explorer, Explorer::timeout);
+        let bytes = memory::sensible_limit().and_then(|bytes| usize::try_from(bytes).ok());
+        let explorer = bytes.into_iter().fold(explorer, Explorer::max_memory);
+        let result =
+            explorer.on_progress(|now| console.progress(|| format!("{} states", grouped(now.states)))).run();
+        program.failure.get().map_or(Ok(result), |why| Err(Failure::data(why)))
+    };
+    let term_order = args.term_order != Some(false);
+    let mut result = run(Reductions { term_order, all_premises: true, ..Reductions::ALL })?;
+    if let Err(Error::NotOrdered(why) | Error::Unconfirmed(why) | Error::Panicked(why)) = &result {
+        let why = why.split(['\n', '(']).next().unwrap_or_default().trim_end();
+        console.note(&format!("note    term order fails ({why}), so the search starts again without it. See NewerTerm in checks/check/NODE.md"));
+        result = run(Reductions::REPLIES)?;
+    }
+    result.map_err(|error| match error {
+        Error::View(example) => Failure::data(format!("the view lacks a variable that matters: {example}")),
+        other => Failure::data(other.to_string()),
+    })
+}
+
+/// Returns the verdict and its reason. `unused` is a name from `--max` that no input has.
+fn conclude(report: &Report<Cluster>, nodes: &Cluster, unused: Option<&String>) -> (Verdict, String) {
+    let why = if let Some(Discovery { property, path, .. }) = report.violations().next() {
+        format!("“{property}” is violated in step {}", path.len())
+    } else if let Some(limit) = report.limit {
+        format!("no violation before a limit ({limit:?}). Lower --max, and keep counters out of the view")
+    } else if let Some(name) = unused {
+        return (Verdict::Vacuous, format!("no view offers the input `{name}` of --max"));
+    } else if let Some(vacuity) = report.vacuities(nodes).first() {
+        format!("{vacuity}. Try other limits with --max")
+    } else {
+        "no execution within these bounds violates a property".to_string()
+    };
+    (report.verdict(nodes), why)
+}
+
+/// Prints the steps to a violation, and writes and opens the page that plays them.
+fn show(
+    violation: &Discovery<Cluster>,
+    nodes: &Cluster,
+    dir: &RunDir,
+    args: &NodeArgs,
+    context: &Context,
+) -> Result<(), Failure> {
+    let mut stream = violation.stream(nodes);
+    // The rest says that no execution is shorter, which a reduced search does not know.
+    stream.summary.truncate(1);
+    let mut lines = Vec::new();
+    for event in &stream.events {
+        lines.push(format!("{:4}  {}", event.at, event.label));
+        for (name, state) in &event.after {
+            let log: Vec<_> =
+                state.log.iter().map(|entry| format!("{}@{}", entry.index, entry.term)).collect();
+            let (role, term, commit) = (state.role.name(), state.term, state.commit);
+            lines.push(format!(
+                "        {name}: {role}, term {term}, log [{}], commit {commit}",
+                log.join(" ")
+            ));
+        }
+    }
+    context.print(WriteOut::Table, &(fit(&lines.join("\n")) + "\n\n"));
+    let page = dir.write("counterexample.html", &raftlab_viewer::page(&stream))?;
+    context.print(WriteOut::Table, &format!("page    {}\n", page.display()));
+    if !args.no_open && std::io::stdout().is_terminal() {
+        open_in_browser(page);
+    }
+    Ok(())
+}

@@ -9,7 +9,6 @@ use std::io::IsTerminal;
 use std::sync::Arc;
 use std::time::Instant;
 
-use raftlab_checker::memory;
 use raftlab_checker::search::INTERRUPTED;
 use raftlab_cli::WriteOut;
 use raftlab_cli::console::{fit, open_in_browser};
@@ -39,7 +38,7 @@ pub(super) fn node(args: &NodeArgs, context: &Context) -> Result<u8, Failure> {
     let (states, offered) = (report.progress.states, program.inputs());
     let is_unused = |name: &str| name != "restart" && limits[name] > 0 && !offered.contains(name);
     let unused = args.max.iter().find(|(name, _)| is_unused(name));
-    let (verdict, why) = conclude(&report, &nodes, unused.map(|(name, _)| name));
+    let (verdict, why) = conclude(&report, unused.map(|(name, _)| name));
     let limits: BTreeMap<_, _> = offered.iter().map(|name| (name.as_str(), 0)).chain(limits).collect();
     let bounds: Vec<_> = limits.iter().map(|(name, max)| format!("{name}={max}")).collect();
     let order = if report.reductions.term_order { " · in term order" } else { "" };
@@ -86,8 +85,6 @@ fn search(
         // More threads would only wait for the same processes.
         let explorer = explore(nodes).threads(1).reductions(reductions).interrupt(&INTERRUPTED);
         let explorer = args.timeout.into_iter().fold(explorer, Explorer::timeout);
-        let bytes = memory::sensible_limit().and_then(|bytes| usize::try_from(bytes).ok());
-        let explorer = bytes.into_iter().fold(explorer, Explorer::max_memory);
         let result =
             explorer.on_progress(|now| console.progress(|| format!("{} states", grouped(now.states)))).run();
         program.failure.get().map_or(Ok(result), |why| Err(Failure::data(why)))
@@ -96,7 +93,7 @@ fn search(
     let mut result = run(Reductions { term_order, all_premises: true, ..Reductions::ALL })?;
     if let Err(Error::NotOrdered(why) | Error::Unconfirmed(why) | Error::Panicked(why)) = &result {
         let why = why.split(['\n', '(']).next().unwrap_or_default().trim_end();
-        console.note(&format!("note    term order fails ({why}), so the search starts again without it. See NewerTerm in checks/check/NODE.md"));
+        console.note(&format!("note    searching again without term order (see NODE.md): {why}"));
         result = run(Reductions::REPLIES)?;
     }
     result.map_err(|error| match error {
@@ -106,19 +103,19 @@ fn search(
 }
 
 /// Returns the verdict and its reason. `unused` is a name from `--max` that no input has.
-fn conclude(report: &Report<Cluster>, nodes: &Cluster, unused: Option<&String>) -> (Verdict, String) {
+fn conclude(report: &Report<Cluster>, unused: Option<&String>) -> (Verdict, String) {
     let why = if let Some(Discovery { property, path, .. }) = report.violations().next() {
         format!("“{property}” is violated in step {}", path.len())
     } else if let Some(limit) = report.limit {
         format!("no violation before a limit ({limit:?}). Lower --max, and keep counters out of the view")
     } else if let Some(name) = unused {
         return (Verdict::Vacuous, format!("no view offers the input `{name}` of --max"));
-    } else if let Some(vacuity) = report.vacuities(nodes).first() {
+    } else if let Some(vacuity) = report.vacuities().first() {
         format!("{vacuity}. Try other limits with --max")
     } else {
         "no execution within these bounds violates a property".to_string()
     };
-    (report.verdict(nodes), why)
+    (report.verdict(), why)
 }
 
 /// Prints the steps to a violation, and writes and opens the page that plays them.
@@ -129,9 +126,7 @@ fn show(
     args: &NodeArgs,
     context: &Context,
 ) -> Result<(), Failure> {
-    let mut stream = violation.stream(nodes);
-    // The rest says that no execution is shorter, which a reduced search does not know.
-    stream.summary.truncate(1);
+    let stream = violation.stream(nodes);
     let mut lines = Vec::new();
     for event in &stream.events {
         lines.push(format!("{:4}  {}", event.at, event.label));

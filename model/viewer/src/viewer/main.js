@@ -82,7 +82,9 @@ export function mount(element, stream, options = {}) {
   const scene = html("div", { class: "rv-scene" }, stage.element, grid.element, panel);
   const lists = html("div", { class: "rv-lists" }, lanes.element, events.element, curves.element, details(stream), log(timeline));
   const screen = html("div", { class: "rv-screen", onpointerdown: hold, onpointerup: release, onpointercancel: release, onpointerleave: release }, caption, scene, html("div", { class: "rv-controls" }, options.tools, player.element));
-  const root = html("div", { class: "rv" }, options.isEmbedded ? screen : [headline(stream), screen, lists]);
+  // A plain model has one state, and no servers or messages to draw.
+  const isPlain = !grid.isRaft && stream.servers.length === 1 && !stream.in_flight && !stream.events.some((event) => event.sent);
+  const root = html("div", { class: isPlain ? "rv rv-plain" : "rv" }, options.isEmbedded ? screen : [headline(stream), screen, lists]);
   element.replaceChildren(root);
 
   const drawLists = () => {
@@ -92,7 +94,10 @@ export function mount(element, stream, options = {}) {
     lanes.resize(listsWidth);
     for (const list of [lanes, events, curves]) list.draw(player.moment);
   };
+  // The picture takes the part of the window that the headline leaves.
+  const fit = () => screen.style.setProperty("--above", `${screen.offsetTop}px`);
   const observer = new ResizeObserver(() => {
+    requestAnimationFrame(fit);
     stage.resize();
     if (lists.clientWidth !== listsWidth) requestAnimationFrame(drawLists);
   });
@@ -101,6 +106,7 @@ export function mount(element, stream, options = {}) {
   const follow = () => seek(startOf(timeline));
   if (!options.hasNoKeys) document.addEventListener("keydown", key);
   if (!options.isEmbedded) addEventListener("hashchange", follow);
+  fit();
   stage.resize();
   drawLists();
   player.seek(options.live && !options.onMore ? timeline.last : startOf(timeline));

@@ -34,7 +34,7 @@ class Raft:
                 self.send(peer, "RequestVote", last=[self.term_at(len(self.log)), len(self.log)])
         elif name == "propose":
             self.log.append([self.term, "x"])
-        for peer in self.progress:
+        for peer in self.progress:  # A leader sends its entries after "propose" and "heartbeat".
             self.replicate(peer)
 
     def deliver(self, sender, m):

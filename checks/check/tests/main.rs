@@ -1,6 +1,7 @@
 //! The integration tests of `check`.
 
 mod command;
+mod node;
 mod readme;
 mod report;
 #[path = "../../../impl/units/tests/wording/mod.rs"]

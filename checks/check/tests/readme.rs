@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use crate::repository;
 
 /// Documents whose console blocks and links are checked.
-const DOCUMENTS: [&str; 8] = [
+const DOCUMENTS: [&str; 10] = [
     "README.md",
     "ARCHITECTURE.md",
     "CONTRIBUTING.md",
@@ -15,6 +15,8 @@ const DOCUMENTS: [&str; 8] = [
     "checks/README.md",
     "checks/PROPERTIES.md",
     "checks/bench/README.md",
+    "checks/check/NODE.md",
+    "model/etcd-raft/README.md",
 ];
 
 fn read(document: &str) -> String {

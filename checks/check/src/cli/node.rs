@@ -37,7 +37,7 @@ pub struct NodeArgs {
     /// Number of random executions that test whether the view is complete
     #[arg(long, value_name = "N", default_value_t = 200)]
     pub audit: u64,
-    /// Stop the search after this time, such as 90s or 10m
+    /// Stop the search after this time, such as 90s or 10m. The audit, the tests of premises and repeated searches come on top
     #[arg(long, value_name = "TIME", value_parser = duration_or_seconds)]
     pub timeout: Option<Duration>,
     /// Time that the program has for one answer

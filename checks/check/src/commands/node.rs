@@ -53,6 +53,8 @@ pub(super) fn node(args: &NodeArgs, context: &Context) -> Result<u8, Failure> {
             return Err(Failure::data(format!("in step {}, {why}", violation.path.len())));
         }
         json["violation"] = json!({"property": violation.property, "steps": violation.path.len()});
+    } else if !report.is_complete() {
+        lines.extend(report.growing.iter().map(|field| format!("note    {field}")));
     } else {
         lines.extend(
             report.unchecked.iter().map(|name| format!("note    not checked, for lack of data: {name}")),

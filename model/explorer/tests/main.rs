@@ -13,6 +13,7 @@ mod plain;
 mod protocols;
 mod protocols_equal;
 mod raft;
+mod raft_terms;
 mod random_systems;
 mod spill;
 mod support;

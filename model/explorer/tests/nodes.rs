@@ -288,7 +288,8 @@ fn a_panic_of_the_view_is_a_violation() {
 #[test]
 fn the_tutorial_shows_the_code_and_the_result_of_the_example() {
     let tutorial = include_str!("../TUTORIAL.md");
-    let example = include_str!("../examples/lock.rs");
+    let example =
+        concat!(include_str!("../examples/lock.rs"), include_str!("../examples/noraft/src/main.rs"));
     let blocks = tutorial.split("```rust,ignore\n").skip(1).filter_map(|rest| rest.split("```").next());
     for line in blocks.flat_map(str::lines) {
         assert!(example.contains(line), "not in the example: {line}");

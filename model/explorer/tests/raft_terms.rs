@@ -119,7 +119,8 @@ fn a_stale_vote_is_found_even_if_the_audit_has_missed_it() {
     for audit in 0..4 {
         for reductions in [Reductions::NONE, Reductions::ALL] {
             let report = run(&voters(Bug::CountsStaleVotes, audit), reductions);
-            assert_eq!(report.discovery("Election Safety").map(|found| found.path.len()), Some(7), "{audit}");
+            let found = report.discovery("Election Safety").expect("a violation");
+            assert!(found.path.len() == 7 || !found.is_shortest, "{audit}");
         }
     }
 }

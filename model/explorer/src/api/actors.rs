@@ -6,7 +6,7 @@ use stateright::Expectation;
 use crate::api::error::{ACTORS_MAX, Error};
 use crate::api::explorer::{Explorable, Explorer};
 use crate::api::reductions::Reductions;
-use crate::api::report::{Claim, Discovery, Ending, Report};
+use crate::api::report::{Claim, Discovery, Ending, Limit, Report};
 #[cfg(feature = "distributed")]
 use crate::api::settings::Cluster;
 use crate::api::settings::Settings;
@@ -47,6 +47,13 @@ impl<S: System> Explorable for S {
             Some(_) => walk::run(&model, &model.tables.properties, &explorer.settings),
             None => explorer.exhaust(&model)?,
         };
+        if matches!(report.limit, None | Some(Limit::Violation)) && model.corrects_dead() {
+            if explorer.settings.resume.is_some() || explorer.settings.cluster.is_some() {
+                return Err(Error::NotDead("search again in one process, and without `resume`".into()));
+            }
+            drop(model);
+            return Self::search(explorer);
+        }
         report.find_unchecked(explorer.system);
         Ok(report)
     }

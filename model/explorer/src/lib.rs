@@ -8,10 +8,10 @@
 //!
 //! # Stateright models
 //!
-//! An exploration visits every reachable state of an [`ActorModel`](stateright::actor::ActorModel), breadth first and
-//! on all cores, and checks the model's properties in each. States, verdicts and the length of counterexamples are the
-//! same as with stateright's own breadth-first search. On one thread it is 5 to 31 times faster on our own models,
-//! and 1.6 to 15 times on six public ones: see the README.
+//! [`explore`] takes an [`ActorModel`](stateright::actor::ActorModel), and [`explore_model`] any other
+//! [`Model`](stateright::Model). An exploration visits every reachable state, breadth first and on all cores. States
+//! and verdicts are the same as with stateright's own search, except that `eventually` also finds cycles: see
+//! [`Explorer::fairness`]. The README compares the speed.
 //!
 //! ```
 //! use raftlab_explorer::explore;
@@ -57,7 +57,7 @@
 //! implement [`System`] and tell the explorer more about the model, or declare its actors
 //! [interchangeable](Explorer::interchangeable). For a protocol with terms, ballots or rounds, see [`Terms`].
 //!
-//! # Why it is fast
+//! # Why it is fast for actors
 //!
 //! - **An actor's code runs once for each actor state and event**, not once for each state of the system. Its results
 //!   are kept in tables, and everything in them has a number.
@@ -73,13 +73,14 @@
 //!
 //! # What it does not do
 //!
-//! - It does not check `eventually` properties: see [`Error::Eventually`].
+//! - It knows neither strong fairness nor nested temporal formulas.
 //! - It does not resist deliberate hash collisions. Exact mode compares states, but the parts of states are identified
 //!   by 128 bits of `SipHash` with a fixed key.
-//! - It does not limit all memory. [`Report::peak_bytes`] covers tables, but not what actor states own on the heap, nor
+//! - It limits the memory of the whole process only on Linux.
+//!   [`Report::peak_bytes`] covers tables, but not what actor states own on the heap, nor
 //!   cached results of properties. Each distinct actor state is stored only once.
 //! - It does not detect every change of the model when a checkpoint is resumed. A changed actor is noticed; a changed
-//!   boundary, property or [`System::is_dead`] is not. Checkpoints are protected against damage, not against forgery.
+//!   boundary, property, fairness or [`System::is_dead`] is not. Checkpoints are protected against damage, not against forgery.
 //!
 //! # Where to find things
 //!
@@ -87,8 +88,10 @@
 //! |---|---|
 //! | `api` | what a user declares and configures, and the results |
 //! | `node` | nodes that are real code, and not a model |
-//! | `compile` | the model as tables |
-//! | `search` | levels, threads, limits, checkpoints, the disk, several processes |
+//! | `compile` | a model of actors as tables |
+//! | `plain` | any other model |
+//! | `walk`, `watchdog` | random walks; code that does not return |
+//! | `search` | levels, liveness, threads, limits, checkpoints, the disk, several processes |
 //! | `store` | concurrent data structures |
 
 mod api;

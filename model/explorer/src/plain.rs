@@ -186,7 +186,7 @@ impl<M: PlainModel> PlainSpace<'_, M> {
                 current = (index, if has_edges { self.class(&action) } else { 0 });
                 let Some(next) = self.next(state, action) else { continue };
                 let to = self.add(worker, level, next, at, |fingerprint| step_id(index, fingerprint));
-                if has_edges {
+                if has_edges && to != at {
                     worker.log.edges.push(Edge { to, class: current.1 });
                 }
                 if worker.own >= PUBLISH_EVERY {

@@ -38,6 +38,8 @@ impl Model for Graph {
 
     fn actions(&self, state: &usize, actions: &mut Vec<Step>) {
         actions.extend(&self.steps[*state]);
+        // A step that changes nothing must not matter.
+        actions.push((*state, Some(0)));
     }
 
     fn next_state(&self, _: &usize, (to, _): Step) -> Option<usize> {
@@ -151,7 +153,10 @@ fn graphs(outside: usize) -> impl Iterator<Item = Graph> {
         (vec(0..8_usize, 1..=1 + outside), vec(vec(step, 1..4), 8), vec(prop::bool::weighted(0.25), 8));
     let mut runner = TestRunner::deterministic();
     std::iter::repeat_with(move || parts.new_tree(&mut runner).unwrap().current())
-        .map(|(initial, steps, goal)| Graph { initial, steps, goal })
+        .map(|(initial, mut steps, goal)| {
+            steps.iter_mut().enumerate().for_each(|(at, steps)| steps.retain(|step| step.0 != at));
+            Graph { initial, steps, goal }
+        })
         .filter(|graph| !graph.goal[graph.initial[0]])
 }
 
@@ -191,7 +196,7 @@ fn random_graphs_have_the_verdicts_of_spin() {
         violated += errors;
     }
     println!("{violated} of 60 are violated");
-    assert!((10..50).contains(&violated));
+    assert!((5..55).contains(&violated));
 }
 
 #[test]

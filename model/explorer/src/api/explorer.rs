@@ -83,10 +83,12 @@ impl<'a, S: Explorable> Explorer<'a, S> {
     /// takes it, or `None` if it need never happen. `eventually` then ignores the executions in which a class stays
     /// possible forever, and is never taken.
     ///
-    /// - In a plain model, all actions are one class by default: the system does not stop while it can move. A step that
-    ///   leaves the state as it is counts as a move. `.fairness(|action| Some(action.clone()))` makes each action fair.
+    /// As in TLA+, a step that leaves the state as it is does not count, neither as possible nor as taken.
+    ///
+    /// - In a plain model, all actions are one class by default: the system does not stop while it can move.
+    ///   `.fairness(|action| Some(action.clone()))` makes each action fair.
     /// - For actors, each message, timer, pending random choice and restart is a class by default. Losses and crashes
-    ///   have none. Steps that change nothing do not count.
+    ///   have none.
     #[must_use]
     pub fn fairness<C: Hash>(mut self, class: impl Fn(&S::Action) -> Option<C> + Sync + 'a) -> Self {
         self.fairness = Some(Box::new(move |action| class_number(class(action))));

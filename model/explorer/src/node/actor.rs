@@ -15,6 +15,7 @@ use crate::api::symmetry::Permutation;
 use crate::compile::sort::sort_short;
 use crate::panics::{Print, catch};
 use crate::store::hash::{Domain, content_hash};
+use crate::watchdog::{Call, during};
 
 /// A message or an input, with its text in traces.
 ///
@@ -258,9 +259,11 @@ pub(super) fn happen<N: Node>(node: N, event: &EventOf<N>) -> (N, Sent<N>) {
 
 fn apply<N: Node>(mut node: N, event: &EventOf<N>) -> N {
     match event {
-        Event::Deliver { from, message } => node.deliver(*from, message.value.clone()),
-        Event::Input(input) => node.input(&input.value),
-        Event::Restart => node = node.restart(),
+        Event::Deliver { from, message } => {
+            during(Call::Message, || node.deliver(*from, message.value.clone()))
+        }
+        Event::Input(input) => during(Call::Timer, || node.input(&input.value)),
+        Event::Restart => node = during(Call::Start, || node.restart()),
     }
     node
 }
@@ -268,7 +271,7 @@ fn apply<N: Node>(mut node: N, event: &EventOf<N>) -> N {
 impl<N: Node> Replay<N> {
     /// Starts a node. Returns it, and the messages that it sends.
     pub(super) fn start(&self, id: u64) -> (N, Sent<N>) {
-        let mut node = (self.start)(id);
+        let mut node = during(Call::Start, || (self.start)(id));
         let sent = take_messages(&mut node);
         (node, sent)
     }

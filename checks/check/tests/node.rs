@@ -78,6 +78,15 @@ fn a_search_that_does_less_than_asked_is_vacuous() {
 }
 
 #[test]
+fn a_counter_in_the_view_is_named() {
+    let rule = r#"if m["term"] > self.term:"#;
+    let counts = format!("self.received += 1\n        {rule}");
+    let starts = ("self.commit = 0", "self.commit = self.received = 0");
+    let edits = [starts, (rule, &counts), ("inputs=inputs", "inputs=inputs, received=self.received")];
+    assert_result(&edits, "--servers 2 --max timeout=1,propose=0 --timeout 3s", 3, &["received"]);
+}
+
+#[test]
 fn a_crash_names_the_step_and_shows_the_last_output() {
     assert_result(&[(WINS, "1 / 0")], "", 65, &["in step 3, the program ended", "ZeroDivisionError", "page"]);
     assert_result(

@@ -38,8 +38,8 @@ pub struct NodeArgs {
     #[arg(long, value_name = "N", default_value_t = 200)]
     pub audit: u64,
     /// Stop the search after this time, such as 90s or 10m. The audit, the tests of premises and repeated searches come on top
-    #[arg(long, value_name = "TIME", value_parser = duration_or_seconds)]
-    pub timeout: Option<Duration>,
+    #[arg(long, value_name = "TIME", value_parser = duration_or_seconds, default_value = "2m")]
+    pub timeout: Duration,
     /// Time that the program has for one answer
     #[arg(long, value_name = "TIME", value_parser = duration_or_seconds, default_value = "10s")]
     pub answer_timeout: Duration,

@@ -13,7 +13,7 @@ use raftlab_checker::search::INTERRUPTED;
 use raftlab_cli::WriteOut;
 use raftlab_cli::console::{fit, open_in_browser};
 use raftlab_cli::rundir::RunDir;
-use raftlab_explorer::{Discovery, Error, Explorer, Nodes, Reductions, Report, explore};
+use raftlab_explorer::{Discovery, Error, Nodes, Reductions, Report, explore};
 use raftlab_units::Failure;
 use raftlab_units::format::grouped;
 use raftlab_viewer::Verdict;
@@ -85,8 +85,8 @@ fn search(
 ) -> Result<Report<Cluster>, Failure> {
     let run = |reductions| {
         // More threads would only wait for the same processes.
-        let explorer = explore(nodes).threads(1).reductions(reductions).interrupt(&INTERRUPTED);
-        let explorer = args.timeout.into_iter().fold(explorer, Explorer::timeout);
+        let explorer =
+            explore(nodes).threads(1).timeout(args.timeout).reductions(reductions).interrupt(&INTERRUPTED);
         let result =
             explorer.on_progress(|now| console.progress(|| format!("{} states", grouped(now.states)))).run();
         program.failure.get().map_or(Ok(result), |why| Err(Failure::data(why)))
@@ -109,7 +109,7 @@ fn conclude(report: &Report<Cluster>, unused: Option<&String>) -> (Verdict, Stri
     let why = if let Some(Discovery { property, path, .. }) = report.violations().next() {
         format!("“{property}” is violated in step {}", path.len())
     } else if let Some(limit) = report.limit {
-        format!("no violation before a limit ({limit:?}). Lower --max, and keep counters out of the view")
+        format!("no violation before a limit ({limit:?}). Lower --max, or raise --timeout")
     } else if let Some(name) = unused {
         return (Verdict::Vacuous, format!("no view offers the input `{name}` of --max"));
     } else if let Some(vacuity) = report.vacuities().first() {

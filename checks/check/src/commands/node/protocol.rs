@@ -56,9 +56,9 @@ pub struct View {
     #[serde(default)]
     progress: BTreeMap<u64, Progress>,
     pub inputs: Vec<Input>,
-    /// The whole answer, with the program's own fields.
+    /// Name and text of each field of the answer, also of the program's own ones.
     #[serde(skip)]
-    text: String,
+    fields: Vec<(String, String)>,
 }
 
 impl Input {
@@ -85,8 +85,8 @@ impl View {
     /// Parses an answer. The order of its fields does not matter.
     pub fn parse(line: &str) -> serde_json::Result<View> {
         let fields: BTreeMap<String, Value> = serde_json::from_str(line)?;
-        let fields: Vec<_> = fields.iter().map(|(name, value)| format!("{name}: {value}")).collect();
-        Ok(View { text: format!("View {{ {} }}", fields.join(", ")), ..serde_json::from_str(line)? })
+        let fields = fields.into_iter().map(|(name, value)| (name, value.to_string())).collect();
+        Ok(View { fields, ..serde_json::from_str(line)? })
     }
 
     /// Returns the fields that the properties read.
@@ -121,6 +121,10 @@ impl Debug for Input {
 
 impl Debug for View {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.text)
+        let mut view = f.debug_struct("View");
+        for (name, text) in &self.fields {
+            view.field(name, &format_args!("{text}"));
+        }
+        view.finish()
     }
 }

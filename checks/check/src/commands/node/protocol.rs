@@ -119,6 +119,7 @@ impl Debug for Input {
     }
 }
 
+#[expect(clippy::missing_fields_in_debug, reason = "`fields` has all others as text")]
 impl Debug for View {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         let mut view = f.debug_struct("View");

@@ -249,7 +249,8 @@ pub trait MissingMethod: Sized {
 
 impl<T> MissingMethod for T {}
 
-/// Order in which messages arrive. In every network, a message can also be delayed forever.
+/// Order in which messages arrive. In every network, a message can also be delayed forever, which for safety
+/// is the same as losing it. Liveness properties assume that it arrives, unless the network is lossy.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Network {
@@ -262,6 +263,8 @@ pub enum Network {
     Ordered,
     /// Messages arrive in order, as with `Ordered`, but any of them can be lost, as when TCP connections break.
     OrderedLossy,
+    /// Messages overtake each other, and can be lost. Only liveness properties tell this from `Unordered`.
+    UnorderedLossy,
 }
 
 /// Condition on the views of all nodes, in the order of their ids.
@@ -341,6 +344,7 @@ impl<N: Node> Nodes<N> {
         // In a network without order, a lost message is one that never arrives.
         let (kind, lossy) = match network {
             Network::Unordered => (Kind::new_unordered_nonduplicating([]), LossyNetwork::No),
+            Network::UnorderedLossy => (Kind::new_unordered_nonduplicating([]), LossyNetwork::Yes),
             Network::Duplicating => (Kind::new_unordered_duplicating([]), LossyNetwork::No),
             Network::Ordered => (Kind::new_ordered([]), LossyNetwork::No),
             Network::OrderedLossy => (Kind::new_ordered([]), LossyNetwork::Yes),
@@ -387,7 +391,7 @@ impl<N: Node> Nodes<N> {
     }
 
     /// Adds a condition that every [fair](crate::Explorer::fairness) execution must reach: one in which no message and no
-    /// possible input waits forever.
+    /// possible input waits forever. So messages are lost only in a lossy [`Network`].
     #[must_use]
     pub fn eventually(mut self, name: &'static str, condition: OfViews<N>) -> Self {
         self.properties.push((Expectation::Eventually, name, condition));

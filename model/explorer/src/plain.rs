@@ -344,7 +344,8 @@ impl<M: PlainModel> PlainSpace<'_, M> {
 
     #[inline]
     fn fingerprint(&self, state: &M::State) -> u64 {
-        let representative = self.representative.map(|of| of(state));
+        let representative =
+            self.representative.map(|of| watchdog::during(Call::Representative, || of(state)));
         self.hasher.hash_one(representative.as_ref().unwrap_or(state)).max(1)
     }
 }

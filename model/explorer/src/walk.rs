@@ -52,12 +52,15 @@ pub(crate) fn run<S: Explorable>(
     let (starts, began, mut shown) = (model.starts(), Instant::now(), Instant::now());
     let (mut random, mut reported, mut discoveries) = (Random(seed), 0, Vec::<Discovery<S>>::new());
     let mut numbered = Numbered { symmetry: 1, ..Numbered::default() };
+    let has_time = || settings.reached_limit(began, 0).is_none();
     for _ in (0..count).take_while(|_| !starts.is_empty()) {
         let (initial, start) = &starts[random.below(starts.len())];
         let weights = FixedState::with_seed(random.below(1 << 30) as u64);
         let weight = |action: &S::Action| 1 << (weights.hash_one(discriminant(action)) % 3 * 3);
         let (path, result) = walk(model, start, reported, |choices, steps| {
-            let goes_on = !choices.is_empty() && steps < settings.max_depth.unwrap_or(STEPS_DEFAULT) as usize;
+            let goes_on = !choices.is_empty()
+                && has_time()
+                && steps < settings.max_depth.unwrap_or(STEPS_DEFAULT) as usize;
             let mut left = goes_on.then(|| random.below(choices.iter().map(weight).sum()))?;
             let at = choices
                 .iter()
@@ -67,7 +70,7 @@ pub(crate) fn run<S: Explorable>(
         let findings = result.as_ref().map_or(1 << properties.count, |findings| *findings) & !reported;
         for property in (0..=properties.count).filter(|at| findings >> at & 1 == 1) {
             let skipped = if result.is_ok() { !(1 << property) } else { reported };
-            let (path, result) = shrink(model, start, skipped, (path.clone(), result.clone()));
+            let (path, result) = shrink(model, start, skipped, &has_time, (path.clone(), result.clone()));
             let found = NumberedDiscovery { property, message: result.err(), ..NumberedDiscovery::default() };
             discoveries.push(Discovery {
                 initial: *initial,
@@ -130,13 +133,14 @@ fn shrink<M: Walkable>(
     model: &M,
     start: &M::State,
     skipped: u64,
+    has_time: &dyn Fn() -> bool,
     mut best: Walk<M::Action>,
 ) -> Walk<M::Action> {
     loop {
         let before = best.0.len();
         for length in (2..=before.max(1).ilog2()).rev().map(|log| 1 << log).chain([3, 2, 1]) {
             let mut at = 0;
-            while at + length <= best.0.len() {
+            while at + length <= best.0.len() && has_time() {
                 let mut rest = best.0[..at].iter().chain(&best.0[at + length..]);
                 let fewer =
                     walk(model, start, skipped, |choices, _| rest.find(|one| choices.contains(one)).cloned());

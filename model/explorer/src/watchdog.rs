@@ -39,12 +39,13 @@ pub(crate) enum Call {
     Message,
     Timer,
     Random,
+    Representative,
     /// The property with this index.
     Property(usize),
 }
 
 /// Names of the calls before the properties, in the order of their codes, from 1.
-const NAMES: [&str; 7] = [
+const NAMES: [&str; 8] = [
     "`actions`",
     "`next_state`",
     "`within_boundary`",
@@ -52,6 +53,7 @@ const NAMES: [&str; 7] = [
     "the handler of a message (`on_msg`, `Node::deliver`)",
     "the handler of a timer or input (`on_timeout`, `Node::input`)",
     "the handler of a random choice (`on_random`)",
+    "`representative`",
 ];
 
 /// The threads of one exploration, each with its activity at the last look, and the number of looks without a change.
@@ -69,6 +71,7 @@ impl Call {
             Call::Message => 5,
             Call::Timer => 6,
             Call::Random => 7,
+            Call::Representative => 8,
             Call::Property(at) => (1 + NAMES.len() + at) as u64,
         }
     }

@@ -101,10 +101,10 @@ impl Graph {
         let cut = |states: &States| states.iter().filter(|&&at| self.is_cut(at)).count();
         [
             stays.is_empty().then(|| cut(&waiting)),
-            lost.iter().all(|&at| reaches(at, &|at| self.is_cut(at))).then(|| cut(&lost)),
+            lost.iter().all(|&at| reaches(at, &|at| self.is_cut(at))).then(|| cut(&all)),
             all.iter()
                 .all(|&at| self.goal[at] || (0..3).any(|class| self.is_enabled(at, class)))
-                .then_some(0),
+                .then(|| cut(&all)),
         ]
         .map(|verdict| verdict.ok_or(()))
     }
@@ -177,7 +177,7 @@ fn random_graphs_have_the_verdicts_of_a_naive_algorithm() {
         }
         seen.extend(verdicts(&report).map(|verdict| verdict.map(|cut| cut > 0)).into_iter().enumerate());
     }
-    assert_eq!(seen.len(), 8, "each property holds and is violated, and two are also cut off");
+    assert_eq!(seen.len(), 9, "each property holds, is violated, and is cut off");
 }
 
 #[test]

@@ -184,7 +184,7 @@ fn a_property_that_never_returns_is_named() {
     if std::env::var_os("HANG").is_some() {
         let property = Property::always("stuck", |_, _| {
             loop {
-                std::thread::park()
+                std::thread::park();
             }
         });
         let _ = explore_model(&Grid { property, ..grid() }).timeout(Duration::ZERO).run();

@@ -125,7 +125,12 @@ impl<S: Explorable> Report<S> {
     /// Returns the names of the `sometimes` properties that were not reached.
     fn unreached(&self) -> impl Iterator<Item = &'static str> {
         let expected = self.properties.iter().filter(|(_, claim)| *claim == Claim::Sometimes);
-        expected.map(|(name, _)| *name).filter(|name| self.discovery(name).is_none())
+        let names = expected.map(|(name, _)| *name);
+        // Several properties can have the same name.
+        let reached = |name| {
+            self.discoveries.iter().filter(|found| found.property == name && !found.is_violation).count()
+        };
+        names.clone().filter(move |name| reached(*name) < names.clone().filter(|other| other == name).count())
     }
 
     /// Returns the verdict and its reasons, in several lines.
@@ -140,9 +145,7 @@ impl<S: Explorable> Report<S> {
                     Limit::States => Some("stopped at `max_states`"),
                     Limit::Depth => Some("stopped at `max_depth`"),
                     Limit::Time => Some("stopped at the timeout"),
-                    Limit::Memory => {
-                        Some("stopped at the memory limit: see `max_memory`, `spill` and `random_walks`")
-                    }
+                    Limit::Memory => Some("stopped at the memory limit: see `max_memory`"),
                     Limit::Interrupt => Some("interrupted"),
                     Limit::Walks => Some("random walks do not visit every state"),
                 })
@@ -152,6 +155,9 @@ impl<S: Explorable> Report<S> {
         for violation in self.violations() {
             let why = violation.explanation().and_then(|why| Some(format!(": {}", why.lines().next()?)));
             lines.push(format!("{} {}{}", violation.property, violation.outcome(), why.unwrap_or_default()));
+            lines.extend(
+                (violation.initial > 0).then(|| format!("      from `init_states()[{}]`", violation.initial)),
+            );
             let steps = (1..).zip(&violation.path).skip(violation.path.len().saturating_sub(STEPS_SHOWN));
             lines.extend(steps.map(|(at, action)| format!("{at:4}  {}", describe(action))));
         }
@@ -189,7 +195,7 @@ impl<S: Explorable> Report<S> {
     fn junit(&self, system: &S::Model) -> String {
         let listed = self.properties.iter().copied();
         // Without a failed test, continuous integration would show a search without properties as passed.
-        let lacks_property = self.vacuities().contains(&Vacuity::NoProperty);
+        let lacks_property = self.vacuities().contains(&Vacuity::NoProperty) || self.progress.states == 0;
         let missing = lacks_property.then_some(("a property is checked", Claim::Sometimes));
         let cases: Vec<_> = listed.chain([(PANIC, Claim::Always)]).chain(missing).collect();
         let (mut failures, mut skipped, mut body) = (0, 0, String::new());
@@ -239,7 +245,7 @@ fn steps<S: Explorable>(system: &S::Model, discovery: &Discovery<S>) -> String {
 
 /// Returns the name of a property as a file name, such as `election-safety`.
 fn file_name(property: &str) -> String {
-    let property = property.replace('\'', "");
+    let property = property.replace('\'', "").replace('<', " less ").replace('>', " greater ");
     let words = property.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty());
     words.collect::<Vec<_>>().join("-").to_lowercase()
 }

@@ -18,7 +18,9 @@ pub enum Error {
     #[error("the model has {0} properties, but `explore` supports {PROPERTIES_MAX}, and `explore_model` 63")]
     TooManyProperties(usize),
     /// The model has too many actors.
-    #[error("the model has {0} actors, but `explore` supports {ACTORS_MAX}; `explore_model` has no limit")]
+    #[error(
+        "the model has {0} actors, but `explore` supports {ACTORS_MAX}; `explore_model` has no limit, but can miss states as stateright does"
+    )]
     TooManyActors(usize),
     /// The settings rule out a property that needs the state graph.
     #[error(

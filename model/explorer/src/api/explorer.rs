@@ -97,6 +97,9 @@ impl<'a, S: Explorable> Explorer<'a, S> {
 
     /// Adds the property "no deadlock": `is_finished` holds in every state in which no [fair](Explorer::fairness) action
     /// is possible. For a system that must never stop, pass `|_, _| false`.
+    ///
+    /// stateright's duplicating network remembers the last message. So two messages that are answered again and again
+    /// count as movement: [`Explorer::always_reachable`] sees through that.
     #[must_use]
     pub fn no_deadlock(mut self, is_finished: S::Condition) -> Self {
         self.goals.push(("no deadlock", Claim::NoDeadlock, is_finished));
@@ -206,7 +209,8 @@ impl<'a, S: Explorable> Explorer<'a, S> {
         self
     }
 
-    /// Continues from the checkpoint in `directory`. The model must be the one that the checkpoint was made of.
+    /// Continues from the checkpoint in `directory`. The model must be the one that the checkpoint was made of: a
+    /// changed boundary, property or fairness is not noticed, and the old states are not checked again.
     #[must_use]
     pub fn resume(mut self, directory: impl Into<PathBuf>) -> Self {
         self.settings.resume = Some(directory.into());

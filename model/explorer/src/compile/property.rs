@@ -30,6 +30,8 @@ pub(crate) struct PropertyList {
     pub always: u64,
     /// Bit set of the properties that are decided on the state graph. Their finding is that a state meets the goal.
     pub goals: u64,
+    /// Bit set of the `eventually` properties among them.
+    pub eventually: u64,
     /// True if a property reads pairs of actors.
     pub reads_pairs: bool,
     /// True if a property reads the states of all actors together, without the network.
@@ -49,7 +51,8 @@ impl PropertyList {
             claims.iter().rfold(0, |bits, (_, claim)| bits << 1 | u64::from(is(*claim)))
         };
         let (always, goals) = (bits(|claim| claim == Claim::Always), bits(Claim::needs_graph));
-        Ok(PropertyList { claims, count, always, goals, ..PropertyList::default() })
+        let eventually = bits(|claim| claim == Claim::Eventually);
+        Ok(PropertyList { claims, count, always, goals, eventually, ..PropertyList::default() })
     }
 }
 

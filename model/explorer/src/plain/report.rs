@@ -26,7 +26,8 @@ const PROPERTIES_MAX: usize = 63;
 pub struct Plain<M>(PhantomData<M>);
 
 /// Configures an exploration of any [`stateright::Model`] on all cores. [`Explorer::run`] starts it. For an
-/// `ActorModel`, [`explore`](crate::explore) is faster, and knows what is fair.
+/// `ActorModel`, [`explore`](crate::explore) is faster, knows what is fair, and does not miss the states that
+/// stateright's incomplete hash of actors merges.
 ///
 /// As in stateright, states are equal if their 64-bit hashes are: see [`Report::missed_states_expected`].
 pub fn explore_model<M: PlainModel>(model: &M) -> Explorer<'_, Plain<M>> {

@@ -1,6 +1,6 @@
 //! Properties that are decided on the state graph: `eventually`, "can always be reached", and deadlocks.
 //!
-//! Each has a *goal*: a condition on states. The search records the steps of all states that miss a goal. A step has a
+//! Each has a *goal*: a condition on states. The search records the steps between states. A step has a
 //! fairness class, or none. An execution is (weakly) *fair* unless, from some point on, a class is enabled in every
 //! state and never taken. So it may end only where no class is enabled.
 //!
@@ -96,14 +96,14 @@ impl<'a> Graph<'a> {
 
     /// Decides a property. `misses` returns whether a state does not meet its goal.
     pub fn decide(&self, claim: Claim, misses: &impl Fn(u32) -> bool) -> Decision {
-        match claim {
-            Claim::Eventually => self.eventually(misses),
-            Claim::AlwaysReachable => self.always_reachable(misses),
-            _ => {
-                let stuck = self.all().find(|&at| misses(at) && self.enabled(at).next().is_none());
-                (stuck.map(|from| Counterexample { from, steps: Vec::new(), ending: Ending::Stop }), 0)
-            }
-        }
+        let (found, ending) = match claim {
+            Claim::Eventually => return self.eventually(misses),
+            Claim::AlwaysReachable => (self.trap(misses), Ending::Trap),
+            _ => (self.all().find(|&at| misses(at) && self.enabled(at).next().is_none()), Ending::Stop),
+        };
+        // These two are about every state, also about those behind a bound.
+        let cut_off = self.all().filter(|&at| self.is_cut_off(at)).count();
+        (found.map(|from| Counterexample { from, steps: Vec::new(), ending }), cut_off)
     }
 
     fn eventually(&self, misses: &impl Fn(u32) -> bool) -> Decision {
@@ -154,25 +154,18 @@ impl<'a> Graph<'a> {
         cycle
     }
 
-    fn always_reachable(&self, misses: &impl Fn(u32) -> bool) -> Decision {
-        #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-        enum Reaches {
-            No,
-            Unknown,
-            Yes,
-        }
-        let (mut reaches, mut cut_off) = (vec![Reaches::Yes; self.edges.len()], 0);
+    /// Returns the first state that leads neither to the goal nor to a bound.
+    fn trap(&self, misses: &impl Fn(u32) -> bool) -> Option<u32> {
+        let mut is_trap = vec![false; self.edges.len()];
         self.components(self.all().filter(|&at| misses(at)), misses, |members, is_inside| {
-            let exits = members.iter().flat_map(|&at| self.of(at)).filter(|edge| !is_inside(edge.to));
-            let after = exits.map(|edge| reaches.get(edge.to as usize).copied().unwrap_or(Reaches::Unknown));
-            let best = after.max().unwrap_or(Reaches::No);
+            let mut steps = members.iter().flat_map(|&at| self.of(at));
+            let has_no_exit =
+                steps.all(|edge| is_inside(edge.to) || is_trap.get(edge.to as usize) == Some(&true));
             for &at in members {
-                reaches[at as usize] = best;
-                cut_off += usize::from(best == Reaches::Unknown && self.is_cut_off(at));
+                is_trap[at as usize] = has_no_exit;
             }
         });
-        let trapped = self.all().find(|&at| reaches[at as usize] == Reaches::No);
-        (trapped.map(|from| Counterexample { from, steps: Vec::new(), ending: Ending::Trap }), cut_off)
+        self.all().find(|&at| is_trap[at as usize])
     }
 
     /// Finds the strongly connected components of the `allowed` states that `roots` lead to, with Gabow's path-based

@@ -108,11 +108,11 @@ impl<const W: usize> Level<'_, W> {
         }
     }
 
-    /// Returns whether the steps of a state belong in the state graph, because it misses a goal.
+    /// Returns whether the steps of a state belong in the state graph. `eventually` needs none after its goal.
     #[inline]
     pub fn needs_edges(&self, at: u32) -> bool {
-        let all = self.facts.properties.goals;
-        all != 0 && all & !self.goals.get(at).load(Ordering::Relaxed) != 0
+        let (all, eventually) = (self.facts.properties.goals, self.facts.properties.eventually);
+        all != 0 && all & !(eventually & self.goals.get(at).load(Ordering::Relaxed)) != 0
     }
 
     /// Ends the search with an error.

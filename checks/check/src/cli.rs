@@ -48,6 +48,7 @@ Exit codes:
   12  VIOLATED: a property does not hold
   15  VACUOUS: no violation, but the search missed something that it must reach
   65  Invalid input file, or the program of `check node` failed
+  69  No solver for `check prove`
   70  Bug in this program
   74  File or network error";
 
@@ -66,6 +67,10 @@ pub enum Command {
     Weaken(WeakenArgs),
     /// Test random executions of a cluster that is too large to explore completely
     Random(RandomArgs),
+    /// Prove that the rules of a step make a cluster of any size safe. Needs z3 or cvc5
+    Prove(ProveArgs),
+    /// Check that one real server obeys these rules, under every input within some bounds
+    Steps(StepsArgs),
     /// Explore your own Raft: a program in any language that speaks JSON lines
     Node(NodeArgs),
     /// Replay a recorded counterexample and draw it
@@ -130,6 +135,28 @@ pub struct WeakenArgs {
     /// Search options. Each world is searched by one thread.
     #[command(flatten)]
     pub engine: EngineArgs,
+}
+
+/// Arguments of `check prove`.
+#[derive(Clone, Debug, Args)]
+pub struct ProveArgs {
+    /// Leave out this rule of model/spec/RULES.md, and show where the proof fails
+    #[arg(long, value_name = "RULE")]
+    pub without: Option<String>,
+    /// Program of z3 or cvc5 [default: the first of them that is installed]
+    #[arg(long, value_name = "PROGRAM")]
+    pub solver: Option<PathBuf>,
+}
+
+/// Arguments of `check steps`.
+#[derive(Clone, Debug, Args)]
+pub struct StepsArgs {
+    /// Size of the bounds
+    #[arg(long, value_parser = one_of(&TIERS[..2]), default_value = "quick")]
+    pub tier: Tier,
+    /// Disable this rule of the core (see `check list rules`), and print the shortest steps that show it
+    #[arg(long, value_name = "RULE")]
+    pub without: Option<String>,
 }
 
 /// Arguments of `check random`.

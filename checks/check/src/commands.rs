@@ -3,9 +3,11 @@
 pub mod explore;
 mod list;
 mod node;
+mod prove;
 mod random;
 mod replay;
 mod run;
+pub(crate) mod steps;
 mod weaken;
 
 use std::hash::{BuildHasher, RandomState};
@@ -41,6 +43,8 @@ pub(crate) fn dispatch(Cli { command, common }: Cli, flags: String) -> Result<u8
         Some(Command::Run(args)) => return run::run(&args, context),
         Some(Command::Weaken(args)) => return weaken::weaken(&args, context),
         Some(Command::Random(args)) => return random::random(&args, context),
+        Some(Command::Prove(args)) => return prove::prove(&args, context),
+        Some(Command::Steps(args)) => return steps::steps(&args, context),
         Some(Command::Node(args)) => return node::node(&args, context),
         Some(Command::Replay(args)) => return replay::replay(&args, context),
         Some(Command::Explore(args)) => explore::explore(&args, context)?,

@@ -16,10 +16,15 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::cli::engine_name;
+use crate::commands::steps::RowReport;
+
+/// What `check steps` explores.
+pub(crate) const ONE_SERVER: &str = "one server under every input, against the rules of a step";
 
 /// Results of `check` and `check run`.
 pub(crate) struct Suite {
     pub worlds: Vec<WorldReport>,
+    pub rows: Vec<RowReport>,
     pub seconds: f64,
 }
 
@@ -57,6 +62,10 @@ enum PropertyKind {
 }
 
 impl Suite {
+    pub fn verdict(&self) -> Verdict {
+        WorldReport::worst(&self.worlds).worse(RowReport::worst(&self.rows))
+    }
+
     /// Returns the worlds of each check.
     fn checks(&self) -> impl Iterator<Item = &[WorldReport]> {
         self.worlds.chunk_by(|one, next| one.check.name == next.check.name)
@@ -65,7 +74,7 @@ impl Suite {
     pub fn json(&self, plan: &Plan) -> Value {
         let (states, full, _) = WorldReport::total(&self.worlds);
         let checks: Value = self.worlds.iter().map(|world| world.json(plan)).collect();
-        json!({"schema": "raftlab-check/1", "seconds": self.seconds, "states": states, "states_full": full, "checks": checks})
+        json!({"schema": "raftlab-check/1", "seconds": self.seconds, "states": states, "states_full": full, "checks": checks, "steps": self.rows})
     }
 
     /// Returns a table with one row per check, for `--verbose`.
@@ -80,9 +89,13 @@ impl Suite {
 
     /// Returns the verdict of all checks.
     pub fn summary(&self, console: &Console) -> String {
-        let (verdict, all) = (WorldReport::worst(&self.worlds), self.worlds.len());
+        let (verdict, all) = (self.verdict(), self.worlds.len());
         let count = self.worlds.iter().filter(|world| world.verdict() == verdict).count();
-        let worlds = if count == all { format!("{all} worlds") } else { format!("{count} of {all} worlds") };
+        let worlds = match count {
+            0 => "see `check steps`".to_string(),
+            _ if count == all => format!("{all} worlds"),
+            _ => format!("{count} of {all} worlds"),
+        };
         format!(
             "VERDICT {}  {} ({worlds})\n        {}\n",
             paint(verdict, console),
@@ -98,7 +111,7 @@ impl Suite {
 
     /// Returns the page: the result of all checks, and a part about each.
     pub fn page(&self) -> String {
-        let verdict = WorldReport::worst(&self.worlds);
+        let verdict = self.verdict();
         let about = "A world is a small cluster with limits, such as 3 servers, 2 terms and 1 crash. Each check explores \
                      every state that its worlds can reach.";
         let (title, text) = (verdict.explanation().to_string(), vec![self.effort() + ".", about.to_string()]);
@@ -128,6 +141,16 @@ impl Suite {
                 ..Part::default()
             });
         }
+        let line = |row: &RowReport| {
+            format!("{:10} {:>11} states  {}", row.verdict, grouped(row.states), row.bounds)
+        };
+        parts.extend((!self.rows.is_empty()).then(|| Part {
+            title: format!("steps: {ONE_SERVER}"),
+            verdict: Some(RowReport::worst(&self.rows)),
+            evidence: self.rows.iter().map(line).collect(),
+            has_columns: true,
+            ..Part::default()
+        }));
         overview::page("Does Raft keep its promises?", &[], &parts)
     }
 }

@@ -2,6 +2,7 @@
 
 mod command;
 mod node;
+mod prove;
 mod readme;
 mod report;
 #[path = "../../../impl/units/tests/wording/mod.rs"]

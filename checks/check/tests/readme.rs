@@ -6,7 +6,10 @@ use std::path::PathBuf;
 use crate::repository;
 
 /// Documents whose console blocks and links are checked.
-const DOCUMENTS: [&str; 10] = [
+const DOCUMENTS: [&str; 13] = [
+    "model/spec/RULES.md",
+    "model/spec/PROOF.md",
+    "model/explorer/README.md",
     "README.md",
     "ARCHITECTURE.md",
     "CONTRIBUTING.md",

@@ -14,7 +14,7 @@
 //!
 //! ```text
 //! DIVERGED: n3, incarnation 2, step 0: on start: the disk holds term 1, no vote, …
-//! VIOLATED one vote per term: n3, incarnation 2, step 0: on start: n3 voted for n1 in term 1, and then for no one
+//! VIOLATED one vote per term: n3, incarnation 2, step 0: on start: n3 changes its vote from n1 to nobody
 //! ```
 //!
 //! # Checks between journals

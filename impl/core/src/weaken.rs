@@ -165,6 +165,19 @@ impl Driver {
     }
 }
 
+/// Access that only a checker needs. A host must not see these before the writes are on disk.
+impl Effects {
+    /// Returns all messages, each with its receiver.
+    pub fn messages(&self) -> impl Iterator<Item = &(NodeId, crate::Message)> {
+        self.at_once.iter().chain(&self.after_writes)
+    }
+
+    /// Returns the entries for the state machine, in order.
+    pub fn committed(&self) -> &[Entry] {
+        &self.committed
+    }
+}
+
 /// Helpers for the macro `disabled!`: wrong behavior that is too long to write there.
 impl Raft {
     pub(crate) fn is_disabled(&self, rule: Rule) -> bool {

@@ -13,6 +13,7 @@ mod safety;
 mod sessions;
 
 use raftlab_core::NodeId;
+use raftlab_spec::rule;
 
 pub use self::interface::CoreStep;
 pub(crate) use self::interface::{broken_interface, transfer_target, unanswered};
@@ -89,7 +90,7 @@ pub const PROPERTIES: &[Property] = &[
         name: "Leader Append-Only",
         section: "§5.3, Figure 3",
         statement: "a leader never overwrites or deletes entries in its log, it only appends",
-        check: Check::Step(safety::leader_append_only),
+        check: Check::Step(|before, after| safety::obeys(&rule::LEADER_APPENDS, before, after)),
     },
     Property {
         name: "Log Matching",
@@ -143,19 +144,19 @@ pub const PROPERTIES: &[Property] = &[
         name: "commitIndex monotone",
         section: "Figure 2",
         statement: "commitIndex never decreases while a process runs",
-        check: Check::Step(safety::commit_monotone),
+        check: Check::Step(|before, after| safety::obeys(&rule::COMMIT_NEVER_FALLS, before, after)),
     },
     Property {
         name: "term monotone",
         section: "§5.1",
         statement: "a server's term never decreases, not even in a restart",
-        check: Check::Recovery(safety::term_monotone),
+        check: Check::Recovery(|before, after| safety::obeys(&rule::TERM_NEVER_FALLS, before, after)),
     },
     Property {
         name: "one vote per term",
         section: "§5.2",
         statement: "a server never changes its vote within a term, not even in a restart",
-        check: Check::Recovery(safety::one_vote_per_term),
+        check: Check::Recovery(|before, after| safety::obeys(&rule::ONE_VOTE_PER_TERM, before, after)),
     },
     Property {
         name: "Linearizability of reads",
@@ -228,6 +229,12 @@ pub const PROPERTIES: &[Property] = &[
         section: "§5.1, D 4.2.2, 6.2",
         statement: "a leader steps down only for a later term or its committed removal, and exactly when it fails check-quorum",
         check: Check::Core(causes::leaders_step_down_for_a_cause),
+    },
+    Property {
+        name: "the rules of a step",
+        section: "Figure 2",
+        statement: "each step of the core obeys the rules that are proved to suffice for any size",
+        check: Check::Core(safety::obeys_all),
     },
     Property {
         name: NO_GROWTH,

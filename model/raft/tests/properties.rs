@@ -100,6 +100,7 @@ const NEGATIVE_CONTROLS: &[(&str, Weakening, &str)] = &[
         Weakening::Rule(Rule::LeaderHearsMajority),
         "timeouts <= 1 · check-quorum",
     ),
+    ("the rules of a step", Weakening::Rule(Rule::MajorityElects), ""),
     ("electing quorums overlap", Weakening::Rule(Rule::OneServerAtATime), "timeouts <= 1 · changes <= 1"),
     ("configurations overlap", Weakening::Rule(Rule::OneServerAtATime), "timeouts <= 1 · changes <= 1"),
     ("leaders are voters", Weakening::Rule(Rule::RemovedLeaderStepsDown), "timeouts <= 1 · changes <= 1"),

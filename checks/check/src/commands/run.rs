@@ -17,8 +17,9 @@ use raftlab_viewer::{BYTES_MAX, Verdict, page_within};
 use rayon::prelude::*;
 
 use super::Context;
+use super::steps::{self, RowReport};
 use crate::cli::{BoundsArgs, RunArgs};
-use crate::report::{Suite, WorldReport, describe, mark};
+use crate::report::{ONE_SERVER, Suite, WorldReport, describe, mark};
 
 /// Maximum number of worlds that are searched before their results are printed.
 const OVERLAP_MAX: usize = 20;
@@ -81,19 +82,24 @@ pub(super) fn run(args: &RunArgs, context: &Context) -> Result<u8, Failure> {
         let explore = |task: &Task| run.explore(task, task.check.name).inspect(|report| run.print(report));
         tasks.par_iter().map(explore).collect::<Result<_, _>>()?
     };
-    let suite = Suite { worlds, seconds: start.elapsed().as_secs_f64() };
+    // The rows of one server have bounds of their own.
+    let is_whole = args.check == "all" && args.world.is_none() && args.bounds == BoundsArgs::default();
+    let mut rows = Vec::new();
+    if is_whole && args.tier != Tier::Long && run.plan.engine == Engine::Explorer {
+        rows = steps::search(args.tier, None, &run.plan, is_brief, context)?;
+        context.print(
+            WriteOut::Table,
+            &fit(&format!("{} {:13}  {ONE_SERVER}\n", mark(RowReport::worst(&rows), console), "steps")),
+        );
+    }
+    let suite = Suite { worlds, rows, seconds: start.elapsed().as_secs_f64() };
     let page = run.dir.write("index.html", &suite.page())?;
     if tasks.len() > 1 {
         let table = if common.verbose > 0 { suite.table() } else { String::new() };
         context.print(WriteOut::Table, &(table + &suite.summary(console)));
     }
     console.note(&format!("report  {}", page.display()));
-    context.finish(
-        &run.dir,
-        suite.json(&run.plan),
-        WorldReport::worst(&suite.worlds),
-        args.search.allow_incomplete,
-    )
+    context.finish(&run.dir, suite.json(&run.plan), suite.verdict(), args.search.allow_incomplete)
 }
 
 /// Returns the worlds to explore, with the given bounds applied. Worlds that become equal are explored only once.

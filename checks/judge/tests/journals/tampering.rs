@@ -313,7 +313,7 @@ fn a_forgotten_term_is_found() {
     assert_finding(
         &report,
         VIOLATED,
-        "VIOLATED term monotone: n3, incarnation 2, step 0: on start: n3's term decreased from 1 to 0",
+        "VIOLATED term monotone: n3, incarnation 2, step 0: on start: n3 changes its term from 1 to 0",
     );
 }
 

@@ -62,6 +62,7 @@ impl Report {
         let results = results(record, &self.analysis, self.replay.as_ref()).into_iter();
         let results = results.filter(|_| verdict.verdict != Verdict::Verified).map(|text| text + ".");
         let mut stream = Stream {
+            loop_start: None,
             schema: stream::SCHEMA.to_string(),
             title,
             verdict: Some(Badge { name: verdict.verdict, text: badge }),

@@ -1,8 +1,9 @@
 //! The functions behind [`PROPERTIES`](crate::PROPERTIES). On a violation, each returns what it found.
 
 use raftlab_core::{Entry, Index, Membership, Role, Voters};
+use raftlab_spec::{Step, StepRule};
 
-use super::CheckResult;
+use super::{CheckResult, CoreStep};
 use crate::server::{Observed, StaleRead};
 
 fn check(holds: bool, why: impl FnOnce() -> String) -> CheckResult {
@@ -20,18 +21,19 @@ pub fn election_safety(a: Observed, b: Observed) -> CheckResult {
     shared.map_or(Ok(()), |term| Err(format!("{} and {} both led term {term}", a.id(), b.id())))
 }
 
-pub fn leader_append_only(before: Observed, after: Observed) -> CheckResult {
-    let still_leads =
-        before.raft.is_leader() && after.raft.is_leader() && before.raft.term() == after.raft.term();
-    let kept = !still_leads || after.entries().starts_with(&before.entries());
-    check(kept, || {
-        format!(
-            "{} was leader in term {} when its log changed from {} to {}",
-            before.id(),
-            before.raft.term(),
-            before.raft.log(),
-            after.raft.log()
-        )
+/// Checks a rule of `RULES.md` that needs only the states before and after a step.
+pub fn obeys(rule: &StepRule, before: Observed, after: Observed) -> CheckResult {
+    let step = Step::between(before.raft, after.raft);
+    check(step.obeys(rule), || step.describe())
+}
+
+/// Checks all rules of `RULES.md`.
+pub fn obeys_all(&CoreStep { before, input, raft, effects, .. }: &CoreStep) -> CheckResult {
+    let Some((before, input)) = before.zip(input) else { return Ok(()) };
+    let step = Step::new(before, input, raft, effects);
+    let broken = step.broken().next();
+    broken.map_or(Ok(()), |rule| {
+        Err(format!("`{}` is broken: {} In this step, {}", rule.name, rule.statement, step.describe()))
     })
 }
 
@@ -198,26 +200,6 @@ pub fn match_monotone(before: Observed, after: Observed) -> CheckResult {
         }
     }
     Ok(())
-}
-
-pub fn commit_monotone(before: Observed, after: Observed) -> CheckResult {
-    let (was, is) = (before.raft.commit(), after.raft.commit());
-    check(was <= is, || format!("{}'s commitIndex decreased from {was} to {is}", before.id()))
-}
-
-pub fn term_monotone(before: Observed, after: Observed) -> CheckResult {
-    let (was, is) = (before.raft.term(), after.raft.term());
-    check(was <= is, || format!("{}'s term decreased from {was} to {is}", before.id()))
-}
-
-pub fn one_vote_per_term(before: Observed, after: Observed) -> CheckResult {
-    let (was, is) = (before.raft, after.raft);
-    let kept = was.term() != is.term() || was.voted_for().is_none() || was.voted_for() == is.voted_for();
-    check(kept, || {
-        let now = is.voted_for().map_or("no one".to_string(), |vote| vote.to_string());
-        let old = was.voted_for().map_or(String::new(), |vote| vote.to_string());
-        format!("{} voted for {old} in term {}, and then for {now}", was.id(), was.term())
-    })
 }
 
 pub fn linearizable_reads(server: Observed) -> CheckResult {

@@ -1,0 +1,103 @@
+//! `check steps`: holds one real server to the rules of a step, under every input.
+
+use raftlab_checker::catalogue::Tier;
+use raftlab_checker::search::{INTERRUPTED, Plan};
+use raftlab_cli::WriteOut;
+use raftlab_cli::console::fit;
+use raftlab_cli::rundir::RunDir;
+use raftlab_core::Rule;
+use raftlab_explorer::Explorer;
+use raftlab_spec::one_server::{DEEP, OneServer, QUICK};
+use raftlab_units::format::grouped;
+use raftlab_units::{Failure, suggest};
+use raftlab_viewer::Verdict;
+use serde::Serialize;
+use serde_json::json;
+
+use super::Context;
+use crate::cli::StepsArgs;
+use crate::report::{mark, paint};
+
+/// Result of one row.
+#[derive(Serialize)]
+pub(crate) struct RowReport {
+    pub bounds: String,
+    pub verdict: Verdict,
+    pub states: u64,
+    /// Names of the rules that the last step breaks.
+    broken: Vec<&'static str>,
+}
+
+impl RowReport {
+    pub fn worst(rows: &[RowReport]) -> Verdict {
+        rows.iter().map(|row| row.verdict).fold(Verdict::Verified, Verdict::worse)
+    }
+}
+
+/// Searches the rows of a tier, and prints the verdict.
+pub(super) fn steps(args: &StepsArgs, context: &Context) -> Result<u8, Failure> {
+    let unknown =
+        |name| Failure::usage(suggest::unknown("rule", name, Rule::ALL.iter().map(|rule| rule.name())));
+    let without =
+        args.without.as_deref().map(|name| Rule::named(name).ok_or_else(|| unknown(name))).transpose()?;
+    let dir = RunDir::create(context.common.out.as_deref(), "steps")?;
+    let plan = Plan { threads: rayon::current_num_threads(), ..Plan::default() };
+    let rows = search(args.tier, without, &plan, false, context)?;
+    let verdict = RowReport::worst(&rows);
+    let meaning = match verdict {
+        Verdict::Verified => {
+            "one server obeys the rules of a step within these bounds. `check prove` shows that the rules suffice for a \
+             cluster of any size. Reads, leases and liveness are not covered"
+        }
+        Verdict::Violated => "a step breaks a rule of model/spec/RULES.md, or a premise about the disk",
+        _ => verdict.explanation(),
+    };
+    context
+        .print(WriteOut::Table, &fit(&format!("VERDICT {}  {meaning}\n", paint(verdict, &context.console))));
+    context.finish(&dir, json!({"schema": "raftlab-steps/1", "rows": rows}), verdict, false)
+}
+
+/// Searches the rows of a tier, up to the first violation. With `is_brief`, it prints only that one.
+pub(super) fn search(
+    tier: Tier,
+    without: Option<Rule>,
+    plan: &Plan,
+    is_brief: bool,
+    context: &Context,
+) -> Result<Vec<RowReport>, Failure> {
+    let (console, mut rows) = (&context.console, Vec::new());
+    for row in if tier == Tier::Quick { QUICK } else { DEEP } {
+        let model = OneServer::new(*row, without);
+        let explorer = model.explorer().threads(plan.threads).interrupt(&INTERRUPTED);
+        let explorer = plan.max_states.into_iter().fold(explorer, Explorer::max_states);
+        let explorer = plan.max_depth.into_iter().fold(explorer, Explorer::max_depth);
+        let explorer = plan.timeout.into_iter().fold(explorer, Explorer::timeout);
+        let explorer = explorer
+            .on_progress(|so_far| console.progress(|| format!("{row} · {} states", grouped(so_far.states))));
+        let report = explorer.run().map_err(|error| Failure::internal(error.to_string()))?;
+        let (verdict, states, seconds) =
+            (report.verdict(), report.progress.states, report.progress.elapsed.as_secs_f64());
+        let (bounds, mut broken) = (row.to_string(), Vec::new());
+        let mut lines =
+            vec![format!("{} {bounds:58} {:>9} states\n", mark(verdict, console), grouped(states))];
+        if let Some(violation) = report.violations().next() {
+            for (at, (event, host)) in (1..).zip(model.replay(&violation.path)) {
+                lines.push(format!("{at:4}  {event}\n        {}\n", host.raft()));
+                lines.extend(
+                    host.broken.iter().map(|(name, statement)| format!("broken  `{name}`: {statement}\n")),
+                );
+                broken.extend(host.broken.iter().map(|(name, _)| name));
+            }
+            lines.extend(violation.message.iter().map(|message| format!("panic   {message}\n")));
+        }
+        if !is_brief || verdict == Verdict::Violated {
+            context.print(WriteOut::Table, &fit(&lines.concat()));
+        }
+        context.print(WriteOut::Simple, &format!("{verdict}\tsteps\t{row}\t{states}\t{seconds:.1}\n"));
+        rows.push(RowReport { bounds, verdict, states, broken });
+        if verdict == Verdict::Violated {
+            break;
+        }
+    }
+    Ok(rows)
+}

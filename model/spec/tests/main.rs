@@ -1,0 +1,55 @@
+//! The search of one server notices each guard that the rules name.
+
+use std::collections::BTreeSet;
+
+use raftlab_core::Rule;
+use raftlab_spec::RULES;
+use raftlab_spec::one_server::{Extra, OneServer, QUICK};
+use raftlab_spec::proof::Proof;
+
+/// Returns what the default rows find broken without a guard. Rows that lack its feature are skipped, to save time.
+fn broken_without(guard: Rule) -> Option<Vec<&'static str>> {
+    let needs = match guard {
+        Rule::AppliedEntriesSkipped => &[Extra::Queue][..],
+        Rule::PreVotesAreNoVotes => &[Extra::PreVote],
+        Rule::SnapshotHoldsConfig => &[Extra::Changes, Extra::Snapshots],
+        _ if guard >= Rule::SnapshotUpToItsEnd => &[Extra::Snapshots],
+        _ if guard >= Rule::ConfigAtAppend => &[Extra::Changes],
+        _ => &[],
+    };
+    QUICK.iter().filter(|row| row.with == needs).find_map(|row| {
+        let model = OneServer::new(*row, Some(guard));
+        let report = model.explorer().threads(1).run().unwrap();
+        let (_, host) = model.replay(&report.violations().next()?.path).pop()?;
+        Some(host.broken.iter().map(|(name, _)| *name).collect())
+    })
+}
+
+#[test]
+fn without_a_guard_its_rule_is_broken() {
+    let guarded = RULES.iter().flat_map(|rule| rule.guards.iter().map(|guard| (*guard, rule.name)));
+    let missed =
+        guarded.chain([("applied-entries-skipped", "apply-in-order")]).filter_map(|(guard, rule)| {
+            let broken = broken_without(Rule::named(guard).expect(guard));
+            (!broken.iter().flatten().any(|name| *name == rule)).then_some((guard, broken))
+        });
+    assert_eq!(missed.collect::<Vec<_>>(), []);
+}
+
+#[test]
+fn each_statement_has_its_own_name_and_a_sentence() {
+    let (proof, mut names) = (Proof::new(None), BTreeSet::new());
+    for keyword in
+        ["rule", "assume", "invariant", "lemma", "theorem", "example", "let", "state", "any", "case"]
+    {
+        for item in proof.all(keyword) {
+            assert!(names.insert(&item.name), "{}", item.name);
+            assert!(
+                item.text.contains('.') || ["let", "state", "any", "case"].contains(&keyword),
+                "{}",
+                item.name
+            );
+        }
+    }
+    assert_eq!((proof.all("rule").count(), proof.all("theorem").count()), (RULES.len(), 4));
+}

@@ -57,7 +57,10 @@ const OWN: &str = "Host: localhost";
 fn send(port: u16, request: &str, headers: &str, body: &str) -> TcpStream {
     let mut server = TcpStream::connect(("127.0.0.1", port)).expect("it listens");
     let json = format!("Content-Type: application/json\r\nContent-Length: {}", body.len());
-    write!(server, "{request} HTTP/1.0\r\n{headers}\r\n{json}\r\n\r\n{body}").expect("a request");
+    // In one piece: a server that refuses a request before its body arrives would reset the connection.
+    server
+        .write_all(format!("{request} HTTP/1.0\r\n{headers}\r\n{json}\r\n\r\n{body}").as_bytes())
+        .expect("a request");
     server
 }
 

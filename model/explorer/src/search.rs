@@ -55,7 +55,7 @@ use crate::api::error::Error;
 use crate::api::report::{Distribution, Level as Depth, Limit, Progress};
 use crate::api::settings::{Mode, Settings, Spill};
 use crate::memory;
-use crate::panics::catch;
+use crate::panics::{Print, catch};
 use crate::platform::{HAS_THREADS, Instant};
 use crate::store::chunks::Chunks;
 use crate::store::records::Records;
@@ -252,6 +252,7 @@ impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
         if self.settings.timeout.is_some() {
             self.settings.watchdog.add_thread();
         }
+        let _printing = HAS_THREADS.then(|| Print::Once.set());
         catch(work).unwrap_or_else(|panic| level.fail(Error::Panicked(panic)));
     }
 

@@ -1,6 +1,6 @@
 //! Searches all states of one real server, and checks each of its steps against the rules.
 //!
-//! The server is a [`Driver`] with a disk. It has no cluster around it: in each state, it gets every well-formed input
+//! The server is a `Driver` with a disk. It has no cluster around it: in each state, it gets every well-formed input
 //! within the [`Row`]'s bounds, also those that no correct peer would send, and it can crash.
 //!
 //! A step that leaves the bounds is still checked, but the search does not go on from there. Peers with the same state
@@ -98,7 +98,8 @@ impl Names for Order {
 
 impl fmt::Display for Row {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} voters · terms <= {} · entries <= {}", self.voters, self.terms, self.entries)?;
+        let plural = if self.voters == 1 { "" } else { "s" };
+        write!(f, "{} voter{plural} · terms <= {} · entries <= {}", self.voters, self.terms, self.entries)?;
         let names = ["changes", "snapshots", "pre-vote", "disk queue"];
         self.with.iter().try_for_each(|extra| write!(f, " · {}", names[*extra as usize]))
     }

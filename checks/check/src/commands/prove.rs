@@ -25,7 +25,7 @@ use crate::report::paint;
 
 const MEANING: &str = "the rules are proved for any number of servers, terms and entries
 code    obeys the rules within the local bounds of `check steps`, and is not itself proved
-trusted the solver, the assumptions in model/spec/PROOF.md, and the translation of the rules and of the core's state
+trusts  the solver, the assumptions in model/spec/PROOF.md, and the translation of the rules and of the core's state
 absent  reads, leases and liveness are not covered";
 
 /// Proves the theorems, or shows where that fails without a rule.
@@ -37,7 +37,9 @@ pub(super) fn prove(args: &ProveArgs, context: &Context) -> Result<u8, Failure> 
     let say = |text: String| context.print(WriteOut::Table, &fit(&(text + "\n")));
     let [rules, parts] = ["rule", "invariant"].map(|keyword| proof.all(keyword).count());
     say(format!("proof   {rules} rules of model/spec/RULES.md · an invariant of {parts} parts"));
-    without.inspect(|rule| say(format!("without `{}`: {} ({})", rule.name, rule.statement, rule.section)));
+    without.inspect(|rule| {
+        say(format!("rule    without `{}`: {} ({})", rule.name, rule.statement, rule.section));
+    });
     say(format!("solver  {} · seed {}", solver.version, context.seed));
 
     // A counterexample is found much sooner than the solver gives up on a proof.
@@ -57,7 +59,7 @@ pub(super) fn prove(args: &ProveArgs, context: &Context) -> Result<u8, Failure> 
     if verdict == Verdict::Verified {
         let good = context.console.green("✔");
         proof.all("theorem").for_each(|theorem| {
-            say(format!("{good} {:20}  {}", theorem.name.replace('-', " "), theorem.text))
+            say(format!("{good} {:20}  {}", theorem.name.replace('-', " "), theorem.text));
         });
         let names: Vec<_> = proof.all("example").map(|example| &*example.name).collect();
         say(format!("{good} {:20}  The assumptions allow: {}.", "no contradiction", names.join(", ")));
@@ -117,11 +119,12 @@ fn counterexample<'p>(
     solver: &Solver,
     say: &dyn Fn(String),
 ) -> Result<Option<&'p Item>, Failure> {
-    for keyword in ["theorem", "invariant"] {
+    // One step rarely breaks a theorem, and it would take long to rule that out.
+    for (keyword, attempts) in [("theorem", &[2][..]), ("invariant", &[5, 15])] {
         let after: Vec<_> = proof.all(keyword).map(|item| format!("{}'", item.name)).collect();
         let wanted = [after.clone(), example::wanted()].concat();
         let (query, commands) = proof.small(&format!("not ({})", after.join(" and ")), &wanted);
-        if let Answer::Satisfiable(values) = solver.solve(&query, &commands)? {
+        if let Answer::Satisfiable(values) = solver.solve_within(attempts, &query, &commands)? {
             let broken =
                 proof.all(keyword).zip(&values).find(|(_, holds)| **holds == 0).map(|(item, _)| item);
             Values(wanted.into_iter().zip(values).collect()).lines().into_iter().for_each(say);

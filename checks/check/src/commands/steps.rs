@@ -36,8 +36,9 @@ impl RowReport {
 
 /// Searches the rows of a tier, and prints the verdict.
 pub(super) fn steps(args: &StepsArgs, context: &Context) -> Result<u8, Failure> {
-    let unknown =
-        |name| Failure::usage(suggest::unknown("rule", name, Rule::ALL.iter().map(|rule| rule.name())));
+    let unknown = |name| {
+        Failure::usage(suggest::unknown("rule of the core", name, Rule::ALL.iter().map(|rule| rule.name())))
+    };
     let without =
         args.without.as_deref().map(|name| Rule::named(name).ok_or_else(|| unknown(name))).transpose()?;
     let dir = RunDir::create(context.common.out.as_deref(), "steps")?;

@@ -260,7 +260,7 @@ pub(super) fn happen<N: Node>(node: N, event: &EventOf<N>) -> (N, Sent<N>) {
 fn apply<N: Node>(mut node: N, event: &EventOf<N>) -> N {
     match event {
         Event::Deliver { from, message } => {
-            during(Call::Message, || node.deliver(*from, message.value.clone()))
+            during(Call::Message, || node.deliver(*from, message.value.clone()));
         }
         Event::Input(input) => during(Call::Timer, || node.input(&input.value)),
         Event::Restart => node = during(Call::Start, || node.restart()),

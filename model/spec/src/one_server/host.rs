@@ -19,13 +19,14 @@ use crate::step::Step;
 pub type Broken = (&'static str, &'static str);
 
 /// What the driver must do for the rules to apply to a server with a slow disk.
-pub const PREMISES: [Broken; 3] = [
+pub const PREMISES: [Broken; 4] = [
     (
         "writes-match-state",
         "With its pending writes, the disk has the server's term, vote, log and snapshot.",
     ),
     ("effects-wait-for-disk", "Only a leader's effects leave before all earlier writes are on disk."),
     ("apply-in-order", "The state machine gets each entry once, and in order."),
+    ("leader-can-crash", "If a leader crashed now and lost its pending writes, that would obey the rules."),
 ];
 
 /// Something that happens to the server.
@@ -137,7 +138,7 @@ impl Host {
         let output = next.driver.output();
         // The driver can join messages with entries, so the rules judge these as they leave.
         let step = Step::new(self.raft(), input, next.raft(), &effects)
-            .sending(output.messages.iter().filter(has_entries));
+            .sending(output.messages.iter().filter(|sent| has_entries(sent)));
         next.broken = broken(&step);
         let leads =
             next.raft().is_leader() || self.raft().is_leader() && self.raft().term() == next.raft().term();
@@ -166,7 +167,7 @@ impl Host {
             match apply {
                 Apply::Entry(entry) if entry.id.index == self.applied.next() => self.applied = entry.id.index,
                 Apply::Restore(snapshot) if snapshot.last.index > self.applied => {
-                    self.applied = snapshot.last.index
+                    self.applied = snapshot.last.index;
                 }
                 _ => self.broken.push(PREMISES[2]),
             }
@@ -235,11 +236,12 @@ impl Host {
         Some(next)
     }
 
-    /// Returns the rules that are broken if `leader`, whose effects have left, now loses all pending writes.
-    fn crash_of(&self, leader: &Raft) -> Vec<Broken> {
+    /// Returns a premise if a rule is broken when `leader`, whose effects have left, now loses all pending writes.
+    fn crash_of(&self, leader: &Raft) -> Option<Broken> {
         let whole =
             with_writes(&self.disk, self.pending().filter(|write| !matches!(write, Write::Snapshot(_))));
-        broken(&Step::crash(leader, &whole.log, &Raft::recover(self.config.clone(), (*self.disk).clone()).0))
+        let (restarted, _) = Raft::recover(self.config.clone(), (*self.disk).clone());
+        Step::crash(leader, &whole.log, &restarted).broken().next().map(|_| PREMISES[3])
     }
 }
 
@@ -269,7 +271,7 @@ fn with_writes<'a>(disk: &Durable, writes: impl IntoIterator<Item = &'a Write>) 
     disk
 }
 
-fn has_entries((_, message): &&(NodeId, Message)) -> bool {
+fn has_entries((_, message): &(NodeId, Message)) -> bool {
     matches!(message.body, Body::AppendEntries { .. })
 }
 

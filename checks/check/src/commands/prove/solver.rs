@@ -50,9 +50,14 @@ impl Solver {
 
     /// Decides a query. `values` are commands that each print a value of its model.
     pub fn solve(&self, query: &str, values: &str) -> Result<Answer, Failure> {
+        self.solve_within(&ATTEMPTS, query, values)
+    }
+
+    /// Decides a query like `solve`, with this many seconds for each attempt.
+    pub fn solve_within(&self, attempts: &[u64], query: &str, values: &str) -> Result<Answer, Failure> {
         let input = format!("(set-option :produce-models true)\n{query}(check-sat)\n{values}");
         for (seed, seconds) in
-            (self.seed * 8..).zip(ATTEMPTS).take_while(|_| !INTERRUPTED.load(Ordering::Relaxed))
+            (self.seed * 8..).zip(attempts).take_while(|_| !INTERRUPTED.load(Ordering::Relaxed))
         {
             let output =
                 self.run(&input, seed, seconds * 1000).map_err(|error| Failure::at(&self.program, &error))?;

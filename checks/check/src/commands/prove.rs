@@ -97,7 +97,7 @@ fn first_open(
     let answers = all.par_iter().with_max_len(1).map(|part| {
         let done = done.fetch_add(1, Ordering::Relaxed);
         context.console.progress(|| format!("{done} of {} queries · {}", all.len(), part.item.name));
-        (part, solver.solve(&part.query, ""))
+        (part, solver.solve(&part.query))
     });
     let Some((part, answer)) = answers.find_any(|(_, answer)| !matches!(answer, Ok(Answer::Unsatisfiable)))
     else {
@@ -137,7 +137,7 @@ fn counterexample<'p>(
 /// Returns the verdict of a complete proof: it counts only if its assumptions allow each of the examples.
 fn examples(proof: &Proof, solver: &Solver) -> Result<(Verdict, String), Failure> {
     for Item { name, text, .. } in proof.all("example") {
-        match solver.solve(&proof.small(name, &[]).0, "")? {
+        match solver.solve(&proof.small(name, &[]).0)? {
             Answer::Satisfiable(_) => {}
             Answer::Unsatisfiable => {
                 return Ok((Verdict::Vacuous, format!("the assumptions rule this out: {text}")));

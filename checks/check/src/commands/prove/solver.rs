@@ -48,19 +48,21 @@ impl Solver {
         })
     }
 
-    /// Decides a query. `values` are commands that each print a value of its model.
-    pub fn solve(&self, query: &str, values: &str) -> Result<Answer, Failure> {
-        self.solve_within(&ATTEMPTS, query, values)
+    /// Decides a query.
+    pub fn solve(&self, query: &str) -> Result<Answer, Failure> {
+        self.solve_within(&ATTEMPTS, query, "")
     }
 
-    /// Decides a query like `solve`, with this many seconds for each attempt.
+    /// Decides a query like `solve`, with this many seconds for each attempt. `values` are commands that each print a
+    /// value of its model, and are only for the small instance.
     pub fn solve_within(&self, attempts: &[u64], query: &str, values: &str) -> Result<Answer, Failure> {
         let input = format!("(set-option :produce-models true)\n{query}(check-sat)\n{values}");
         for (seed, seconds) in
             (self.seed * 8..).zip(attempts).take_while(|_| !INTERRUPTED.load(Ordering::Relaxed))
         {
-            let output =
-                self.run(&input, seed, seconds * 1000).map_err(|error| Failure::at(&self.program, &error))?;
+            let output = self
+                .run(&input, !values.is_empty(), seed, seconds * 1000)
+                .map_err(|error| Failure::at(&self.program, &error))?;
             // After an error, z3 goes on without the faulty command. So only a first line is an answer.
             match output.split_once('\n').map(|(first, rest)| (first.trim(), rest)) {
                 Some(("unsat", _)) => return Ok(Answer::Unsatisfiable),
@@ -76,9 +78,12 @@ impl Solver {
         Ok(Answer::Unknown)
     }
 
-    fn run(&self, input: &str, seed: u64, millis: u64) -> std::io::Result<String> {
+    /// Returns the output of one attempt. `is_small` means that the query has no quantifiers.
+    fn run(&self, input: &str, is_small: bool, seed: u64, millis: u64) -> std::io::Result<String> {
         let flags = if self.version.contains("cvc5") {
             format!("--lang=smt2 --quiet --tlimit-per={millis} --seed={seed} --sat-random-seed={seed}")
+        } else if is_small {
+            format!("-in -t:{millis} smt.random_seed={seed}")
         } else {
             // Attempts alternate between two ways to choose a case.
             let split = if seed.is_multiple_of(2) { 3 } else { 1 };

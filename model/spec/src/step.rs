@@ -1,6 +1,7 @@
 //! A step of the real core in the words of `RULES.md`. The rules themselves are generated from that page.
 //!
 //! This mapping is trusted. It reads the core's fields, and calls none of its decisions, such as `Raft::membership`.
+//! It relies on the log's list of configurations, which the search of one server compares with the entries.
 
 use std::cell::{Cell, OnceCell};
 

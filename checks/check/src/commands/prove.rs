@@ -140,7 +140,10 @@ fn examples(proof: &Proof, solver: &Solver) -> Result<(Verdict, String), Failure
         match solver.solve(&proof.small(name, &[]).0)? {
             Answer::Satisfiable(_) => {}
             Answer::Unsatisfiable => {
-                return Ok((Verdict::Vacuous, format!("the assumptions rule this out: {text}")));
+                return Ok((
+                    Verdict::Vacuous,
+                    format!("with three servers, the assumptions rule this out: {text}"),
+                ));
             }
             Answer::Unknown => {
                 return Ok((Verdict::Incomplete, format!("the solver found no example of this: {text}")));

@@ -18,6 +18,9 @@ use super::Context;
 use crate::cli::StepsArgs;
 use crate::report::{mark, paint};
 
+const KEY: &str = "`n1@3 L 0 [1@2]` is n1 in term 3, a leader (or F, C, P) with commitIndex 0 and entry 1 of term 2. `n2=0/2` is \
+                   matchIndex and nextIndex";
+
 /// Result of one row.
 #[derive(Serialize)]
 pub(crate) struct RowReport {
@@ -82,6 +85,7 @@ pub(super) fn search(
         let mut lines =
             vec![format!("{} {bounds:58} {:>9} states\n", mark(verdict, console), grouped(states))];
         if let Some(violation) = report.violations().next() {
+            lines.push(format!("key     {KEY}\n"));
             for (at, (event, host)) in (1..).zip(model.replay(&violation.path)) {
                 lines.push(format!("{at:4}  {event}\n        {}\n", host.raft()));
                 lines.extend(

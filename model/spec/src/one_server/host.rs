@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use raftlab_core::{
     Apply, Batch, Body, Chunk, Config, Driver, Durable, Effects, Entry, Index, Input, Message, Names, NodeId,
-    Options, Output, Raft, Time, Write,
+    Options, Output, Payload, Raft, Time, Write,
 };
 
 use crate::step::Step;
@@ -19,7 +19,7 @@ use crate::step::Step;
 pub type Broken = (&'static str, &'static str);
 
 /// What the driver must do for the rules to apply to a server with a slow disk.
-pub const PREMISES: [Broken; 4] = [
+pub const PREMISES: [Broken; 6] = [
     (
         "writes-match-state",
         "With its pending writes, the disk has the server's term, vote, log and snapshot.",
@@ -27,6 +27,8 @@ pub const PREMISES: [Broken; 4] = [
     ("effects-wait-for-disk", "Only a leader's effects leave before all earlier writes are on disk."),
     ("apply-in-order", "The state machine gets each entry once, and in order."),
     ("leader-can-crash", "If a leader crashed now and lost its pending writes, that would obey the rules."),
+    ("writes-cannot-tear", "A step writes its term and vote first, and then at most one record of its log."),
+    ("configurations-are-listed", "The log's list of configurations has exactly those among its entries."),
 ];
 
 /// Something that happens to the server.
@@ -83,6 +85,7 @@ impl Host {
         let (config, disk, chunks, broken) = (config.clone(), disk.into(), Vec::new(), Vec::new());
         let mut host = Host { config, driver, disk, writing: None, chunks, applied, queued: 0, broken };
         let output = host.driver.output();
+        host.broken.extend((!output.messages.is_empty()).then_some(PREMISES[1]));
         host.carry_out(output, true);
         host
     }
@@ -145,6 +148,7 @@ impl Host {
         if !self.effects_wait(finished, (&effects, leads), &next, &output) {
             next.broken.push(PREMISES[1]);
         }
+        next.broken.extend(can_tear(effects.writes()).then_some(PREMISES[4]));
         let only_writes = leads && !effects.writes().is_empty();
         next.queued += usize::from(next.is_writing() && effects.waits_for_disk() && !only_writes);
         let is_changed = next.driver != self.driver;
@@ -166,6 +170,9 @@ impl Host {
         for apply in output.apply {
             match apply {
                 Apply::Entry(entry) if entry.id.index == self.applied.next() => self.applied = entry.id.index,
+                Apply::Restore(snapshot) if snapshot.last.index > self.disk.log.base().index => {
+                    self.broken.push(PREMISES[1]);
+                }
                 Apply::Restore(snapshot) if snapshot.last.index > self.applied => {
                     self.applied = snapshot.last.index;
                 }
@@ -173,6 +180,12 @@ impl Host {
             }
         }
         if is_changed {
+            // The rules read that list, because a long log is too slow to scan.
+            let log = self.driver.raft().log();
+            let configs =
+                log.entries().iter().filter(|entry| matches!(entry.payload, Payload::Membership(_)));
+            let is_listed = configs.map(|entry| entry.id.index).eq(log.changes().map(|(at, _)| at));
+            self.broken.extend((!is_listed).then_some(PREMISES[5]));
             let (Durable { term, voted_for, snapshot, log, .. }, raft) =
                 (with_writes(&self.disk, self.pending()), self.raft());
             if (term, voted_for, snapshot.as_ref(), &log)
@@ -263,6 +276,11 @@ impl fmt::Display for Event {
 
 fn broken(step: &Step) -> Vec<Broken> {
     step.broken().map(|rule| (rule.name, rule.statement)).collect()
+}
+
+/// Returns whether a crash between the records of one step can leave more than a new term and vote.
+fn can_tear(writes: &[Write]) -> bool {
+    !matches!(writes, [] | [_] | [Write::Vote { .. }, Write::Log { .. } | Write::Snapshot(_)])
 }
 
 fn with_writes<'a>(disk: &Durable, writes: impl IntoIterator<Item = &'a Write>) -> Durable {

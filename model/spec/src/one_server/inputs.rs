@@ -40,8 +40,9 @@ pub(super) fn all(row: &Row, initial: &Membership) -> Vec<Event> {
         });
         let leap = Change::To(Membership::of(Voters::new([ME, NodeId(row.voters + 1)])));
         inputs.extend(single.chain([leap]).map(Input::Reconfigure));
-        // A leader's configuration has one more learner, one more voter, or lacks any one voter.
-        let fewer = initial.servers().filter_map(|id| initial.after(&Change::Remove(id)).ok());
+        // A leader's configuration has one more learner, one more voter, or any one voter is removed or demoted.
+        let fewer = initial.servers().flat_map(|id| [Change::Remove(id), Change::Demote(id)]);
+        let fewer = fewer.filter_map(|change| initial.after(&change).ok());
         configs.extend(
             fewer.chain([initial.clone().with_learners(servers()), Membership::of(Voters::new(servers()))]),
         );
@@ -100,7 +101,7 @@ fn bodies(row: &Row, term: Term, configs: &[Arc<Membership>]) -> Vec<Body> {
         );
         all.extend(
             indexes()
-                .filter(|prev| *prev > id.index)
+                .filter(|prev| *prev >= id.index)
                 .map(|prev| reply(AppendResult::Rejected { prev, hint: id })),
         );
         for entries in continuations(id, &ids, &payloads) {

@@ -35,6 +35,7 @@ impl Values {
         lines.push(format!("after   n{me} {}", self.server("me", "'")));
         let sent = ["INPUT", "OUTPUT"].into_iter().filter(|message| self.0[&format!("sent({message})")] == 1);
         lines.extend(sent.filter_map(|message| Some(format!("sent    {}", self.message(message)?))));
+        lines.push("key     2@1=x5 is entry 2, of term 1, with the command x5; {n1 n2} are voters".into());
         lines
     }
 

@@ -78,7 +78,7 @@ impl Solver {
         Ok(Answer::Unknown)
     }
 
-    /// Returns the output of one attempt. `is_small` means that the query has no quantifiers.
+    /// Returns the output of one attempt. `is_small` selects the settings for a counterexample.
     fn run(&self, input: &str, is_small: bool, seed: u64, millis: u64) -> std::io::Result<String> {
         let flags = if self.version.contains("cvc5") {
             format!("--lang=smt2 --quiet --tlimit-per={millis} --seed={seed} --sat-random-seed={seed}")

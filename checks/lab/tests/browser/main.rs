@@ -111,6 +111,26 @@ fn every_counterexample_opens_with_its_conclusion_in_sight() {
     });
 }
 
+#[test]
+fn an_execution_that_ends_in_a_loop_plays_it_again() {
+    at_width(1280, &Lab::file(), |lab, page| {
+        let trace = concat!(env!("CARGO_MANIFEST_DIR"), "/../../counterexamples/persist-vote.trace");
+        lab.run(&["check", "replay", trace, "--html", "--output", "loop.html"]);
+        let with_loop =
+            lab.saved(page, "loop.html").replace(r#"id="data">{"#, r#"id="data">{"loop_start":5,"#);
+        let file = lab.dir.path().join("loop.html");
+        fs::write(&file, with_loop).expect("a file");
+        page.visit(&format!("file://{}", file.display()));
+        page.see("↺ loop");
+        page.press(END);
+        page.press(LEFT);
+        page.press(" ");
+        for step in [7, 6, 7] {
+            page.see(&format!("step {step} of 7"));
+        }
+    });
+}
+
 fn seven_servers_fit_on_one_screen(_: &Lab, page: &Page) {
     page.click("7");
     page.leader(&[]);

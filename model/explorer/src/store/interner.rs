@@ -87,7 +87,9 @@ impl<T> Interner<T> {
 
     /// Returns the memory used, in bytes, without what contents own on the heap.
     pub fn bytes(&self) -> usize {
-        let of_shard = |shard: &Mutex<Numbers>| shard.lock().map_or(0, |shard| shard.allocation_size());
+        // A table has 8 slots for 7 entries, and a control byte for each slot.
+        let of_table = |table: &Numbers| table.capacity() * 8 / 7 * (size_of::<(u32, u32)>() + 1);
+        let of_shard = |shard: &Mutex<Numbers>| shard.lock().map_or(0, |table| of_table(&table));
         self.items.bytes() + self.shards.iter().map(of_shard).sum::<usize>()
     }
 }

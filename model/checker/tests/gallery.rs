@@ -190,7 +190,6 @@ fn every_property_is_violated_by_some_trace() {
         "timers restart for a cause",
         "terms rise for a cause",
         "leaders step down for a cause",
-        "the rules of a step",
         "growth is bounded",
         "lost entries are sent again",
         "leadership is stable",

@@ -349,6 +349,15 @@ fn writing_the_gallery_needs_its_directory() {
 }
 
 #[test]
+fn the_index_of_the_gallery_has_the_traces_of_earlier_commands() {
+    let dir = scratch("index/counterexamples");
+    let edited = fs::read_to_string(TRACE).unwrap().replacen("seen in   ", "seen in   newer-", 1);
+    fs::write(dir.join("persist-vote.trace"), edited).unwrap();
+    assert_eq!(exit(&check("index", &["weaken", "one-vote-per-term", "--write"])), 0);
+    assert!(fs::read_to_string(dir.join("README.md")).unwrap().contains("[newer-"));
+}
+
+#[test]
 fn mistyped_names_get_suggestions() {
     for (args, near) in [
         (&["run", "replicaton"][..], "`replication`"),

@@ -143,8 +143,15 @@ fn report(
 
 /// Writes traces into the directory of the gallery, and updates its index.
 fn write_gallery(dir: &Path, traces: &[Trace]) -> Result<(), Failure> {
-    for trace in traces {
-        super::write(&dir.join(format!("{}.trace", trace.name("rule"))), &trace.to_string())?;
+    let mut all = traces.to_vec();
+    for entry in gallery::all() {
+        let path = dir.join(format!("{}.trace", entry.name));
+        if let Some(trace) = traces.iter().find(|trace| trace.name("rule") == entry.name) {
+            super::write(&path, &trace.to_string())?;
+        } else if path.exists() {
+            // An earlier command may have written this trace since the program was built.
+            all.push(Trace::parse(&super::read(&path)?).map_err(|error| super::invalid(&path, error))?);
+        }
     }
-    super::write(&dir.join("README.md"), &gallery::index(traces))
+    super::write(&dir.join("README.md"), &gallery::index(&all))
 }

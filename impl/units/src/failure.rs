@@ -13,10 +13,8 @@ pub mod exit {
     pub const USAGE: u8 = 2;
     /// No violation, but the search is incomplete.
     pub const INCOMPLETE: u8 = 3;
-    /// A safety property is violated.
+    /// A property is violated.
     pub const VIOLATED: u8 = 12;
-    /// A liveness property is violated.
-    pub const NOT_LIVE: u8 = 13;
     /// No violation, but too little was tested: for example, a search missed a witness.
     pub const VACUOUS: u8 = 15;
     /// An expectation of a scenario failed.

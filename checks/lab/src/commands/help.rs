@@ -30,9 +30,8 @@ Exit codes:
    0  VERIFIED, or done               20  UNEXPECTED: an `expect` line failed
    2  Wrong arguments                 65  Invalid input
    3  INCOMPLETE: undecided           69  No cluster is running, or no leader
-  12  VIOLATED: a safety property     70  ERROR: the run could not go on
-  13  VIOLATED: liveness, in `check`  74  File or network error
-  15  VACUOUS: too little happened
+  12  VIOLATED: a property is broken  70  ERROR: the run could not go on
+  15  VACUOUS: too little happened    74  File or network error
 
 For your shell: `raftlab completions bash`, `raftlab man`.";
 

@@ -13,35 +13,35 @@ use crate::api::system::{Reads, System};
 /// Reason why an exploration ended before it had visited every state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Limit {
-    /// Reached [`Explorer::max_states`](crate::Explorer::max_states), or ran out of 32-bit state numbers.
+    /// The search reached [`Explorer::max_states`](crate::Explorer::max_states), or ran out of 32-bit state numbers.
     States,
-    /// Reached [`Explorer::max_depth`](crate::Explorer::max_depth). States at that depth were checked, their
+    /// The search reached [`Explorer::max_depth`](crate::Explorer::max_depth). States at that depth were checked, their
     /// successors were not.
     Depth,
-    /// Reached [`Explorer::timeout`](crate::Explorer::timeout).
+    /// The search reached [`Explorer::timeout`](crate::Explorer::timeout).
     Time,
-    /// Reached [`Explorer::max_memory`](crate::Explorer::max_memory): a table had to grow and could not.
+    /// The search reached [`Explorer::max_memory`](crate::Explorer::max_memory): a table had to grow and could not.
     Memory,
     /// The flag of [`Explorer::interrupt`](crate::Explorer::interrupt) became true.
     Interrupt,
-    /// Found a violation. The level in which it was found was completed.
+    /// The search found a violation. The level in which it was found was completed.
     Violation,
-    /// Took all [random walks](crate::Explorer::random_walks).
+    /// The search took all [random walks](crate::Explorer::random_walks).
     Walks,
 }
 
 /// What a property says about its condition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Claim {
-    /// It holds in every state.
+    /// The condition holds in every state.
     Always,
-    /// It holds in at least one state.
+    /// The condition holds in at least one state.
     Sometimes,
-    /// Every fair execution reaches it.
+    /// Every fair execution reaches the condition.
     Eventually,
-    /// It can be reached from every state.
+    /// The condition can be reached from every state.
     AlwaysReachable,
-    /// It holds wherever an execution can end.
+    /// The condition holds wherever an execution can end.
     NoDeadlock,
 }
 

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use raftlab_core::{
     Apply, Batch, Body, Chunk, Config, Driver, Durable, Effects, Entry, Index, Input, Message, Names, NodeId,
-    Options, Output, Payload, Raft, Time, Write,
+    Options, Output, Payload, Raft, Time, Timer, Write,
 };
 
 use crate::step::Step;
@@ -263,6 +263,16 @@ impl fmt::Display for Event {
         match self {
             Event::Input(Input::Receive { from, message }) => write!(f, "receives from {from}{message}"),
             Event::Input(Input::Compact { through, .. }) => write!(f, "compacts its log up to {through}"),
+            Event::Input(Input::Timeout(Timer::Retry(peer))) => write!(f, "its retry timer for {peer} fires"),
+            Event::Input(Input::Timeout(Timer::LeaderContact)) => {
+                f.write_str("loses contact with its leader")
+            }
+            Event::Input(Input::Timeout(timer)) => {
+                write!(f, "its {} timer fires", format!("{timer:?}").to_lowercase())
+            }
+            Event::Input(Input::Propose(_)) => f.write_str("receives a command from a client"),
+            Event::Input(Input::Reconfigure(change)) => write!(f, "is asked to {change}"),
+            Event::Input(Input::Transfer(to)) => write!(f, "is asked to transfer leadership to {to}"),
             Event::Input(input) => write!(f, "{input:?}"),
             Event::Sync => f.write_str("its disk finishes a write"),
             Event::Store => f.write_str("its disk stores a chunk"),

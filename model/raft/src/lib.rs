@@ -77,7 +77,7 @@ pub use host_bug::{HostBug, replaces};
 pub use meters::{Counters, Kind};
 pub use property::{
     COMPACTION, COUNT, Check, CheckResult, CoreStep, LIVENESS, MEMBERSHIP, NO_GROWTH, NO_PANIC, PROPERTIES,
-    Phase, Property, SESSIONS, Schedule,
+    Phase, Property, SESSIONS, STEP_RULES, Schedule, restart_obeys_rules,
 };
 pub use raftlab_explorer::{catch_panic, panic_message};
 pub use server::{

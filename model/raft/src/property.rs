@@ -18,6 +18,7 @@ use raftlab_spec::rule;
 pub use self::interface::CoreStep;
 pub(crate) use self::interface::{broken_interface, transfer_target, unanswered};
 pub use self::liveness::{LIVENESS, Phase, Schedule};
+pub use self::safety::restart_obeys_rules;
 use crate::server::{Observed, Server, StepViolation};
 
 /// The result of checking a property. An error explains what violates it.
@@ -76,6 +77,8 @@ pub const NO_PANIC: &str = "no panic";
 /// Name of the property that a server violates if, for example, its term or log grows without end. Then no search of
 /// its world would end. The verdict is INCOMPLETE, not VIOLATED: Raft does not forbid it.
 pub const NO_GROWTH: &str = "growth is bounded";
+/// Name of the property that each step obeys `RULES.md`.
+pub const STEP_RULES: &str = "the rules of a step";
 
 /// Properties that apply to every search: the five of Figure 3 in the Raft paper, then the invariants that they follow
 /// from.
@@ -231,7 +234,7 @@ pub const PROPERTIES: &[Property] = &[
         check: Check::Core(causes::leaders_step_down_for_a_cause),
     },
     Property {
-        name: "the rules of a step",
+        name: STEP_RULES,
         section: "Figure 2",
         statement: "each step of the core obeys the rules that are proved to suffice for any size",
         check: Check::Core(safety::obeys_all),

@@ -152,8 +152,8 @@ impl<'a> Step<'a> {
         }
     }
 
-    /// Describes a crash and the restart after it.
-    pub(crate) fn crash(before: &'a Raft, log: &'a Log, after: &'a Raft) -> Step<'a> {
+    /// Describes a crash and the restart after it. `log` is that of `before`, without any compaction that was not on disk.
+    pub fn crash(before: &'a Raft, log: &'a Log, after: &'a Raft) -> Step<'a> {
         Step { log, crashes: true, ..Step::between(before, after) }
     }
 

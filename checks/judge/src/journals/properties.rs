@@ -7,8 +7,8 @@
 
 use std::collections::BTreeSet;
 
-use raftlab_core::{Index, NodeId};
-use raftlab_model::{Check, CheckResult, CoreStep, Observed, Property};
+use raftlab_core::{Index, NodeId, Raft};
+use raftlab_model::{Check, CheckResult, CoreStep, Observed, Property, STEP_RULES, restart_obeys_rules};
 
 use super::applied_log::AppliedLog;
 use super::server::Server;
@@ -196,6 +196,17 @@ impl PropertyChecks {
             Check::Core(judge) => judge(step),
             _ => Ok(()),
         });
+    }
+
+    /// Checks a crash and the restart after it against the rules of a step.
+    pub(super) fn check_restart(&mut self, before: &Raft, after: &Raft) {
+        let rules = self.all.iter_mut().find(|checked| checked.property.name == STEP_RULES);
+        let Some(checked) = rules.filter(|checked| !checked.is_violated) else { return };
+        checked.times += 1;
+        if let Err(why) = restart_obeys_rules(before, after) {
+            checked.is_violated = true;
+            self.new_violations.push(Violated { property: STEP_RULES, why, pair: None });
+        }
     }
 
     /// Checks a step or a restart of one server. `unchanged_to` is the last index that stayed in its log, if the log

@@ -286,6 +286,12 @@ impl Run {
         let found = start.durable.log.last().index;
         let truncated_after = confirmed.filter(|confirmed| found < *confirmed).map(|_| found);
         let diverged = |Divergence { why, .. }| at.finding(FindingKind::Diverged, format!("on start: {why}"));
+        // The rules assume that a server keeps its first configuration.
+        let crashed = self.servers.get(&id).filter(|server| {
+            self.has_no_planted_bug()
+                && server.raft().config().initial_membership() == config.initial_membership()
+        });
+        let crashed = crashed.map(|server| server.at_crash(&start.durable));
         let mut result = self.recover(id, config, start).map_err(diverged)?;
         if has_output {
             self.take_output(id, &mut result);
@@ -298,6 +304,9 @@ impl Run {
         if !is_first {
             self.checks.check_step(&self.servers[&id], None, true, &self.applied_log);
         }
+        if let Some(crashed) = crashed {
+            self.checks.check_restart(&crashed, self.servers[&id].raft());
+        }
         if let Some(after) = truncated_after {
             self.check_committed(after);
         }
@@ -305,6 +314,10 @@ impl Run {
         self.report_violations(at, || "on start".into());
         self.servers.entry(id).and_modify(|server| server.before = server.raft().clone());
         Ok(())
+    }
+
+    fn has_no_planted_bug(&self) -> bool {
+        self.options.without.is_none() && !self.options.has_host_bugs
     }
 
     /// Returns the settings with which a process started. All initial voters must agree on who they are.
@@ -394,8 +407,8 @@ impl Run {
                  {from} do not contain it"
             )));
         }
+        let is_correct = self.has_no_planted_bug();
         let Some(server) = self.servers.get_mut(&id) else { return Ok(()) };
-        let is_correct = self.options.without.is_none() && !self.options.has_host_bugs;
         let mut result = server
             .step(&taken, recorded, &mut self.scratch, is_correct.then_some(&mut self.checks))
             .map_err(|divergence| self.diverged(at, &taken, recorded, &divergence))?;

@@ -130,6 +130,19 @@ impl Server {
         self.driver.raft()
     }
 
+    /// Returns the core that a crash would hit, as the rules of a step see it, if `found` is on the disk afterwards.
+    ///
+    /// Steps that wait for the disk were seen by nobody unless they are a leader's, and do not count if their writes are
+    /// lost: see "The slow disk" in `checks/PROPERTIES.md`. A leader whose compaction is lost is judged in the same way.
+    pub(super) fn at_crash(&self, found: &Durable) -> Raft {
+        let is_seen = self.raft().is_leader() && self.raft().log().base() == found.log.base();
+        if is_seen || self.driver.unsynced().next().is_none() {
+            self.raft().clone()
+        } else {
+            Raft::recover(self.raft().config().clone(), found.clone()).0
+        }
+    }
+
     /// Returns whether the disk can contain `found` after a crash.
     ///
     /// Confirmed writes survive. Of the batch in progress, a first part may survive. All writes between two snapshots

@@ -322,6 +322,7 @@ fn forgotten_entries_are_found() {
     let report = with_disk("forgotten-entries", |disk| disk.log = raftlab_core::Log::default());
     assert_finding(&report, VIOLATED, "DIVERGED: n3, incarnation 2, step 0: on start: the disk holds");
     assert_finding(&report, VIOLATED, "n1 has matchIndex 2 for n3");
+    assert_finding(&report, VIOLATED, "`crash-keeps-log` is broken");
 }
 
 #[test]

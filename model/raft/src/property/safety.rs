@@ -1,6 +1,6 @@
 //! The functions behind [`PROPERTIES`](crate::PROPERTIES). On a violation, each returns what it found.
 
-use raftlab_core::{Entry, Index, Membership, Role, Voters};
+use raftlab_core::{Entry, Index, Membership, Raft, Role, Voters};
 use raftlab_spec::{Step, StepRule};
 
 use super::{CheckResult, CoreStep};
@@ -29,10 +29,22 @@ pub fn obeys(rule: &StepRule, before: Observed, after: Observed) -> CheckResult 
 
 /// Checks all rules of `RULES.md`.
 pub fn obeys_all(&CoreStep { before, input, raft, effects, .. }: &CoreStep) -> CheckResult {
-    let Some((before, input)) = before.zip(input) else { return Ok(()) };
-    let step = Step::new(before, input, raft, effects);
-    let broken = step.broken().next();
-    broken.map_or(Ok(()), |rule| {
+    before
+        .zip(input)
+        .map_or(Ok(()), |(before, input)| breaks_no_rule(&Step::new(before, input, raft, effects)))
+}
+
+/// Checks all rules of `RULES.md` for a crash of `before`, which restarts as `after`.
+///
+/// # Errors
+///
+/// Returns the first rule that is broken, and what has changed.
+pub fn restart_obeys_rules(before: &Raft, after: &Raft) -> CheckResult {
+    breaks_no_rule(&Step::crash(before, before.log(), after))
+}
+
+fn breaks_no_rule(step: &Step) -> CheckResult {
+    step.broken().next().map_or(Ok(()), |rule| {
         Err(format!("`{}` is broken: {} In this step, {}", rule.name, rule.statement, step.describe()))
     })
 }

@@ -79,10 +79,19 @@ pub(super) fn prove(args: &ProveArgs, context: &Context) -> Result<u8, Failure> 
 /// Returns the rule with this name, or the one that the core's guard of this name upholds.
 fn rule_named(name: &str) -> Result<&'static StepRule, Failure> {
     let rule = StepRule::named(name).or(RULES.iter().find(|rule| rule.guards.contains(&name)));
-    rule.ok_or_else(|| {
-        Failure::usage(
-            suggest::unknown("rule", name, RULES.iter().map(|rule| rule.name)) + " (see model/spec/RULES.md)",
-        )
+    rule.ok_or_else(|| unknown_rule("rule of RULES.md", name, RULES.iter().map(|rule| rule.name)))
+}
+
+/// Returns the failure for a name that is not among the `known` ones of a `kind`. If another command knows it, says which.
+pub(super) fn unknown_rule(
+    kind: &str,
+    name: &str,
+    known: impl Iterator<Item = &'static str> + Clone,
+) -> Failure {
+    let command = gallery::named(name).map(|_| "weaken").or(StepRule::named(name).map(|_| "prove --without"));
+    Failure::usage(match command {
+        Some(command) => format!("`{name}` is not a {kind}: try `check {command} {name}`"),
+        None => suggest::unknown(kind, name, known),
     })
 }
 
@@ -123,7 +132,8 @@ fn counterexample<'p>(
     for (keyword, attempts) in [("theorem", &[2][..]), ("invariant", &[5, 15])] {
         let after: Vec<_> = proof.all(keyword).map(|item| format!("{}'", item.name)).collect();
         let wanted = [after.clone(), example::wanted()].concat();
-        let (query, commands) = proof.small(&format!("not ({})", after.join(" and ")), &wanted);
+        let step = format!("sender(INPUT) != NOBODY and not ({})", after.join(" and "));
+        let (query, commands) = proof.small(&step, &wanted);
         if let Answer::Satisfiable(values) = solver.solve_within(attempts, &query, &commands)? {
             let broken =
                 proof.all(keyword).zip(&values).find(|(_, holds)| **holds == 0).map(|(item, _)| item);

@@ -8,18 +8,20 @@ use raftlab_cli::rundir::RunDir;
 use raftlab_core::Rule;
 use raftlab_explorer::Explorer;
 use raftlab_spec::one_server::{DEEP, OneServer, QUICK};
+use raftlab_units::Failure;
 use raftlab_units::format::grouped;
-use raftlab_units::{Failure, suggest};
 use raftlab_viewer::Verdict;
 use serde::Serialize;
 use serde_json::json;
 
 use super::Context;
+use super::prove::unknown_rule;
 use crate::cli::StepsArgs;
 use crate::report::{mark, paint};
 
 const KEY: &str = "`n1@3 L 0 [1@2]` is n1 in term 3, a leader (or F, C, P) with commitIndex 0 and entry 1 of term 2. `n2=0/2` is \
-                   matchIndex and nextIndex";
+                   matchIndex and nextIndex, with `?` during a probe. `disk` is the leader's own matchIndex, `{n1 | n2}` a voter and \
+                   a learner, and `incoming` the bytes held of a snapshot. The last step may leave the bounds";
 
 /// Result of one row.
 #[derive(Serialize)]
@@ -39,9 +41,7 @@ impl RowReport {
 
 /// Searches the rows of a tier, and prints the verdict.
 pub(super) fn steps(args: &StepsArgs, context: &Context) -> Result<u8, Failure> {
-    let unknown = |name| {
-        Failure::usage(suggest::unknown("rule of the core", name, Rule::ALL.iter().map(|rule| rule.name())))
-    };
+    let unknown = |name| unknown_rule("rule of the core", name, Rule::ALL.iter().map(|rule| rule.name()));
     let without =
         args.without.as_deref().map(|name| Rule::named(name).ok_or_else(|| unknown(name))).transpose()?;
     let dir = RunDir::create(context.common.out.as_deref(), "steps")?;
@@ -49,6 +49,9 @@ pub(super) fn steps(args: &StepsArgs, context: &Context) -> Result<u8, Failure> 
     let rows = search(args.tier, without, &plan, false, context)?;
     let verdict = RowReport::worst(&rows);
     let meaning = match verdict {
+        Verdict::Verified if without.is_some() => {
+            "within these bounds, the rules of a step hold without this guard. `check weaken` shows what it protects"
+        }
         Verdict::Verified => {
             "one server obeys the rules of a step within these bounds. `check prove` shows that the rules suffice for a \
              cluster of any size. Reads, leases and liveness are not covered"

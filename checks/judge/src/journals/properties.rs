@@ -89,20 +89,24 @@ pub struct CheckedProperty {
     pub when: When,
     /// Number of checks.
     pub times: u64,
-    /// True if the property was violated. It is not checked again after that.
-    pub is_violated: bool,
+    /// Description of the first violation. The property is not checked again after that.
+    pub violation: Option<String>,
 }
 
 impl CheckedProperty {
     /// Returns whether the property held. `None` if it was never checked.
     pub fn holds(&self) -> Option<bool> {
-        (self.times > 0).then_some(!self.is_violated)
+        (self.times > 0).then_some(self.violation.is_none())
     }
 
     /// Says how often the property was checked, that it was violated, or why it was not checked.
     pub fn details(&self) -> String {
         match (self.holds(), self.when) {
             (Some(true), _) => format!("evaluated {} times", self.times),
+            // This name alone does not say which rule is broken.
+            (Some(false), _) if self.property.name == STEP_RULES => {
+                self.violation.clone().unwrap_or_default()
+            }
             (Some(false), _) => "violated".into(),
             (None, When::Never(why)) => why.into(),
             (None, _) => "never evaluated".into(),
@@ -135,7 +139,7 @@ pub struct Violated {
 impl Default for PropertyChecks {
     fn default() -> PropertyChecks {
         let checked =
-            |property| CheckedProperty { property, when: when(property), times: 0, is_violated: false };
+            |property| CheckedProperty { property, when: when(property), times: 0, violation: None };
         PropertyChecks {
             all: Property::all().map(checked).collect(),
             new_violations: Vec::new(),
@@ -163,7 +167,9 @@ impl PropertyChecks {
         pairs: &(impl Iterator<Item = (Observed<'a>, Observed<'a>)> + Clone),
         mut check: impl FnMut(&'static Property) -> CheckResult,
     ) {
-        for checked in self.all.iter_mut().filter(|checked| checked.when == when && !checked.is_violated) {
+        for checked in
+            self.all.iter_mut().filter(|checked| checked.when == when && checked.violation.is_none())
+        {
             checked.times += 1;
             let result = match checked.property.check {
                 Check::Pair(judge) => pairs.clone().try_for_each(|(a, b)| judge(a, b)),
@@ -172,7 +178,7 @@ impl PropertyChecks {
             if let Err(why) = result {
                 let pair = pairs.clone().find(|(a, b)| checked.property.check.is_violated_by_pair(*a, *b));
                 let pair = pair.map(|(a, b)| [a.id(), b.id()]);
-                checked.is_violated = true;
+                checked.violation = Some(why.clone());
                 self.new_violations.push(Violated { property: checked.property.name, why, pair });
             }
         }
@@ -201,10 +207,10 @@ impl PropertyChecks {
     /// Checks a crash and the restart after it against the rules of a step.
     pub(super) fn check_restart(&mut self, before: &Raft, after: &Raft) {
         let rules = self.all.iter_mut().find(|checked| checked.property.name == STEP_RULES);
-        let Some(checked) = rules.filter(|checked| !checked.is_violated) else { return };
+        let Some(checked) = rules.filter(|checked| checked.violation.is_none()) else { return };
         checked.times += 1;
         if let Err(why) = restart_obeys_rules(before, after) {
-            checked.is_violated = true;
+            checked.violation = Some(why.clone());
             self.new_violations.push(Violated { property: STEP_RULES, why, pair: None });
         }
     }

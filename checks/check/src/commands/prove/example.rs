@@ -4,14 +4,25 @@ use std::collections::BTreeMap;
 
 use raftlab_spec::proof::TAGS;
 
+/// What a step can do that its states do not show, as formulas and in words.
+const EVENTS: [(&str, &str); 4] = [
+    ("crashes", "crashes"),
+    ("installs", "installs a snapshot"),
+    ("not chunks-in-order", "puts a snapshot together from the wrong bytes"),
+    ("not snapshot-describes-log", "has a snapshot that matches neither its log nor its leader's"),
+];
+
 /// Values by the expressions of [`wanted`].
 pub(super) struct Values(pub BTreeMap<String, usize>);
 
 /// Returns the expressions whose values describe a step.
 pub(super) fn wanted() -> Vec<String> {
-    let mut all = ["me", "crashes", "installs", "sent(INPUT)", "sent(OUTPUT)"].map(String::from).to_vec();
+    let mut all = ["me", "sent(INPUT)", "sent(OUTPUT)"].map(String::from).to_vec();
+    all.extend(EVENTS.map(|(formula, _)| formula.into()));
+    all.extend((1..=3).flat_map(|i| [format!("applied({i})"), format!("appliedEntry({i})")]));
     for (server, prime) in [("1", ""), ("2", ""), ("3", ""), ("me", "'")] {
         all.extend(["Role", "Term", "Vote", "Commit"].map(|name| format!("{name}{prime}({server})")));
+        all.extend((1..=3).flat_map(|n| ["Votes", "Match"].map(|of| format!("{of}{prime}({server}, {n})"))));
         for entry in (1..=3).map(|index| format!("Log{prime}({server}, {index})")) {
             all.extend(["", "entryTerm", "isConfig", "voters"].map(|name| format!("{name}({entry})")));
         }
@@ -30,8 +41,13 @@ impl Values {
         let mut lines: Vec<_> =
             ["1", "2", "3"].map(|id| format!("before  n{id} {}", self.server(id, ""))).into();
         lines.extend(self.message("INPUT").map(|message| format!("input   {message}")));
-        lines.extend((self.0["crashes"] == 1).then(|| format!("step    n{me} crashes")));
-        lines.extend((self.0["installs"] == 1).then(|| format!("step    n{me} installs a snapshot")));
+        let events = EVENTS.iter().filter(|(formula, _)| self.0[*formula] == 1);
+        lines.extend(events.map(|(_, event)| format!("step    n{me} {event}")));
+        let applied = (1..=3).filter(|i| self.0[&format!("applied({i})")] == 1);
+        let applied = applied.map(|i| (i, self.0[&format!("appliedEntry({i})")]));
+        let wrong = applied
+            .filter(|(i, entry)| *i > self.0["Commit'(me)"] || *entry != self.0[&format!("(Log'(me, {i}))")]);
+        lines.extend(wrong.map(|(i, entry)| format!("step    n{me} applies x{entry} at index {i}")));
         lines.push(format!("after   n{me} {}", self.server("me", "'")));
         let sent = ["INPUT", "OUTPUT"].into_iter().filter(|message| self.0[&format!("sent({message})")] == 1);
         lines.extend(sent.filter_map(|message| Some(format!("sent    {}", self.message(message)?))));
@@ -52,8 +68,14 @@ impl Values {
             (of("") != 0).then(|| format!("{index}@{}={content}", of("entryTerm")))
         });
         let (role, log) = (TAGS[of("Role")].to_lowercase(), entries.collect::<Vec<_>>().join(" "));
+        let each = |name| (1..=3).map(move |n| self.0[&format!("{name}{prime}({id}, {n})")]);
+        let known = match TAGS[of("Role")] {
+            "CANDIDATE" => format!(", {} of 3 votes", each("Votes").sum::<usize>()),
+            "LEADER" => format!(", matchIndex {:?}", each("Match").collect::<Vec<_>>()),
+            _ => String::new(),
+        };
         format!(
-            "{role}, term {}, vote {}, commit {}, log [{log}]",
+            "{role}, term {}, vote {}, commit {}, log [{log}]{known}",
             of("Term"),
             name(of("Vote")),
             of("Commit")

@@ -31,6 +31,25 @@ fn only_a_damaged_log_excuses_a_refusal_to_start() {
 }
 
 #[test]
+fn a_copy_of_a_damaged_log_is_damaged() {
+    let rot = "rot-disk n3\n".repeat(8);
+    let lines = "copy-disk n3\nrestore-disk n3\ntry start n3\nexpect n3 down within 1s";
+    assert_eq!(verdict(&run(&format!("up 3\n{START}stop n3\n{rot}{lines}\n"))), Verdict::Verified);
+}
+
+#[test]
+fn a_term_that_was_never_durable_may_be_lost() {
+    for end in ["kill", "stop"] {
+        let stalls = "stall-disk n2\ntimeout n2\nwait 50ms\ntimeout n2\nwait 300ms";
+        let mut run =
+            run(&format!("up 3 --pre-vote false\n{START}{stalls}\n{end} n2\nheal\nstart n2\nwait 1s\n"));
+        assert_eq!(verdict(&run), Verdict::Verified, "{end}");
+        (run.record.setup.is_recorded, run.journals) = (false, Journals::None);
+        assert_eq!(verdict(&run), Verdict::Incomplete, "{end}");
+    }
+}
+
+#[test]
 fn only_a_replaced_disk_excuses_lost_data() {
     let old_copy = "stop n3\ncopy-disk n3\nstart n3\nput x 2\nwait 2s\nstop n3\nrestore-disk n3";
     for loss in ["stop n3\nwipe-disk n3", old_copy] {

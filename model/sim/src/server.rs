@@ -88,8 +88,8 @@ pub struct Server {
     pub(crate) peers: Peers,
     /// Contents of the disk.
     pub(crate) disk: MemoryDisk,
-    /// Last copy of the disk.
-    pub(crate) copy: Option<MemoryDisk>,
+    /// Last copy of the disk, and whether a fault had damaged its log.
+    pub(crate) copy: Option<(MemoryDisk, bool)>,
     /// Faults injected into the disk.
     pub disk_fault: DiskFault,
     /// Clock, possibly faulty.
@@ -280,10 +280,15 @@ impl Server {
         }
     }
 
+    /// Makes a copy of the disk as it is now.
+    pub(crate) fn copy_disk(&mut self) {
+        self.copy = Some((self.disk().crash(|| true), self.excuses.log_is_damaged));
+    }
+
     /// Replaces the disk of a stopped server.
-    pub(crate) fn replace_disk(&mut self, disk: MemoryDisk) {
+    pub(crate) fn replace_disk(&mut self, disk: MemoryDisk, log_is_damaged: bool) {
         self.disk = disk;
-        self.excuses = Excuses { disk_is_replaced: true, ..Excuses::default() };
+        self.excuses = Excuses { disk_is_replaced: true, log_is_damaged };
     }
 
     /// Damages the log of a stopped server. Returns the file and the offset, or `None` if there is no log. If a host

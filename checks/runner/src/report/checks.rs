@@ -84,10 +84,12 @@ fn leaders(record: &Record) -> CheckResult {
 fn terms(record: &Record) -> CheckResult {
     let check = Check::Property("terms never decrease");
     let (events, samples) = (&record.monitoring.events, &record.monitoring.samples);
-    // A server reports a term before it is durable, so a crash may take it back. The replay of journals knows which was.
-    let is_replayed = record.setup.system.is_none() && record.setup.is_recorded;
-    let may_lose_term =
-        |change: &&Change| change.replaces_disk() || (is_replayed && change.crashed.is_some());
+    // Our servers report a term before it is durable, so the end of a process may take it back. The replay of the journals
+    // knows which term was durable, and without journals the run is incomplete.
+    let may_lose_term = |change: &&Change| {
+        change.replaces_disk()
+            || (record.setup.system.is_none() && (change.crashed.is_some() || change.is_stop()))
+    };
     let losses: Vec<_> = record.changes.iter().filter(may_lose_term).collect();
     let on_disk = |(server, at_us, term)| {
         let mut before = losses.iter().filter(|change| change.at_us <= at_us && change.is_at(server));

@@ -147,23 +147,24 @@ impl Simulation {
     /// Makes a copy of a server's disk as it is now, for [`restore_disk`](Simulation::restore_disk).
     pub fn copy_disk(&mut self, id: NodeId) {
         if let Some(server) = self.servers.get_mut(&id) {
-            server.copy = Some(server.disk().crash(|| true));
+            server.copy_disk();
         }
     }
 
     /// Replaces the disk of a stopped server with its last copy. Returns whether the server is stopped and has a copy.
     pub fn restore_disk(&mut self, id: NodeId) -> bool {
         let copy = self.servers.get(&id).and_then(|server| server.copy.as_ref());
-        copy.map(MemoryDisk::process_exit).is_some_and(|copy| self.replace_disk(id, copy))
+        let Some((disk, log_is_damaged)) = copy else { return false };
+        self.replace_disk(id, disk.process_exit(), *log_is_damaged)
     }
 
     /// Replaces the disk of a stopped server with an empty one. Returns whether the server is stopped.
     pub fn wipe_disk(&mut self, id: NodeId) -> bool {
-        self.replace_disk(id, MemoryDisk::default())
+        self.replace_disk(id, MemoryDisk::default(), false)
     }
 
-    fn replace_disk(&mut self, id: NodeId, disk: MemoryDisk) -> bool {
+    fn replace_disk(&mut self, id: NodeId, disk: MemoryDisk, log_is_damaged: bool) -> bool {
         let server = self.servers.get_mut(&id).filter(|server| !server.is_up());
-        server.map(|server| server.replace_disk(disk)).is_some()
+        server.map(|server| server.replace_disk(disk, log_is_damaged)).is_some()
     }
 }

@@ -61,6 +61,9 @@ pub const QUICK: &[Row] = &[
     Row { voters: 3, terms: 1, entries: 2, with: &[Changes] },
     Row { voters: 2, terms: 2, entries: 2, with: &[Snapshots] },
     Row { voters: 1, terms: 2, entries: 1, with: &[Changes, Snapshots] },
+    // With two entries, one can follow a snapshot.
+    Row { voters: 1, terms: 1, entries: 2, with: &[Changes, Snapshots] },
+    Row { voters: 2, terms: 1, entries: 2, with: &[Snapshots, Queue] },
 ];
 
 /// The rows of the deep tier.

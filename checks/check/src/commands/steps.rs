@@ -86,7 +86,7 @@ pub(super) fn search(
             (report.verdict(), report.progress.states, report.progress.elapsed.as_secs_f64());
         let (bounds, mut broken) = (row.to_string(), Vec::new());
         let mut lines =
-            vec![format!("{} {bounds:58} {:>9} states\n", mark(verdict, console), grouped(states))];
+            vec![format!("{} {bounds:62} {:>7} states\n", mark(verdict, console), grouped(states))];
         if let Some(violation) = report.violations().next() {
             lines.push(format!("key     {KEY}\n"));
             for (at, (event, host)) in (1..).zip(model.replay(&violation.path)) {

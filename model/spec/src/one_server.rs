@@ -46,9 +46,11 @@ pub enum Extra {
     /// One more step can wait behind any write, and the state machine can survive a crash. Without this, only candidates and
     /// leaders go on during a write.
     Queue,
+    /// Two more steps can wait behind any write, so the driver joins their effects.
+    LongQueue,
 }
 
-use Extra::{Changes, PreVote, Queue, Snapshots};
+use Extra::{Changes, LongQueue, PreVote, Queue, Snapshots};
 
 /// The rows of the default check.
 pub const QUICK: &[Row] = &[
@@ -77,6 +79,7 @@ pub const DEEP: &[Row] = &[
     Row { voters: 3, terms: 2, entries: 2, with: &[Snapshots] },
     Row { voters: 2, terms: 2, entries: 1, with: &[Changes, Snapshots] },
     Row { voters: 2, terms: 2, entries: 1, with: &[Snapshots, Queue] },
+    Row { voters: 2, terms: 1, entries: 2, with: &[Snapshots, LongQueue] },
 ];
 
 /// One server as a model. An action is the index of an event.
@@ -99,11 +102,18 @@ impl Names for Order {
     }
 }
 
+impl Row {
+    /// Returns the number of steps that can wait behind a write.
+    fn queue(&self) -> usize {
+        if self.with.contains(&LongQueue) { 2 } else { self.with.contains(&Queue).into() }
+    }
+}
+
 impl fmt::Display for Row {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let plural = if self.voters == 1 { "" } else { "s" };
         write!(f, "{} voter{plural} · terms <= {} · entries <= {}", self.voters, self.terms, self.entries)?;
-        let names = ["changes", "snapshots", "pre-vote", "disk queue"];
+        let names = ["changes", "snapshots", "pre-vote", "disk queue", "long queue"];
         self.with.iter().try_for_each(|extra| write!(f, " · {}", names[*extra as usize]))
     }
 }
@@ -188,7 +198,7 @@ impl Model for OneServer {
 
     fn actions(&self, host: &Host, actions: &mut Vec<usize>) {
         let is_follower = matches!(host.raft().role(), Role::Follower { .. });
-        let waits = is_follower && host.is_writing() && !self.row.with.contains(&Queue);
+        let waits = is_follower && host.is_writing() && self.row.queue() == 0;
         let twins = if waits { Vec::new() } else { twins(host) };
         actions.extend((0..self.events.len()).filter(|&at| match &self.events[at] {
             Event::Sync | Event::Crash { .. } => true,
@@ -204,7 +214,7 @@ impl Model for OneServer {
     fn within_boundary(&self, host: &Host) -> bool {
         let (raft, row) = (host.raft(), self.row);
         let is_small = raft.term().0 <= row.terms && raft.log().last().index.0 <= row.entries;
-        !host.broken.is_empty() || is_small && host.is_queue_within(row.with.contains(&Queue).into())
+        !host.broken.is_empty() || is_small && host.is_queue_within(row.queue())
     }
 
     fn properties(&self) -> Vec<Property<Self>> {

@@ -100,7 +100,7 @@ impl Host {
     }
 
     pub(super) fn is_queue_within(&self, max: usize) -> bool {
-        self.queued <= max && self.chunks.len() <= max + 1
+        self.queued <= max && self.chunks.len() <= max.min(1) + 1
     }
 
     pub(super) fn renamed(&self, names: &impl Names) -> Host {

@@ -368,13 +368,16 @@ const WEAKENED: [&str; 4] = [
 
 /// Small worlds for weakenings that break a property only after more steps than a short walk has: a new leader reads
 /// before it has committed anything, it counts a reply to an earlier leadership, or it compacts what a follower needs.
-const SEARCHED: [(Rule, &str); 3] = [
+/// The last two need features that [`WEAKENED`] lacks.
+const SEARCHED: [(Rule, &str); 5] = [
     (
         Rule::NeededEntriesKept,
         "3 servers · terms <= 1 · timeouts <= 1 · compactions <= 1 · kept entries <= 1",
     ),
     (Rule::ReadAfterOwnCommit, "2 servers · terms <= 2 · timeouts <= 2 · reads <= 1"),
     (Rule::AcksOfThisTerm, "2 servers · terms <= 3"),
+    (Rule::PreVoteFirst, "3 servers · terms <= 1 · pre-vote"),
+    (Rule::LeaderHearsMajority, "3 servers · terms <= 1 · timeouts <= 1 · check-quorum"),
 ];
 
 fn weakenings() -> impl Iterator<Item = Weakening> {
@@ -413,7 +416,7 @@ fn servers_are_interchangeable_in_weakened_worlds(share: Share) {
     assert!(
         all.is_subset(&violated) || !is_everything,
         "equal verdicts prove nothing for properties that always hold: {:?}",
-        all.difference(&violated)
+        &all - &violated
     );
 }
 long_test!(servers_are_interchangeable_in_weakened_worlds);

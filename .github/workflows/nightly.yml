@@ -17,8 +17,6 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: rustup component add clippy rustfmt
-      # For the scenarios on hashicorp/raft.
-      - run: apt-get update && apt-get install -y golang-go golang-github-hashicorp-raft-boltdb-dev
       # For the diagnosis of real Consul, Nomad and Vault.
       - uses: mamba-org/setup-micromamba@v2
       - run: .ci/all

@@ -210,10 +210,11 @@ impl Plan {
                      expect leader {other} within 250ms\n"
                 ),
             ),
+            // With a window of one entry, the load can be more than a new server ever catches up with.
             Check::RemovedServer => (
                 "a removed server falls silent",
                 format!(
-                    "add {unused}\nexpect all caught up within 20s\nisolate {unused}\npropose remove {unused}\nwait {0}\n\
+                    "{quiet}add {unused}\nexpect all caught up within 20s\nisolate {unused}\npropose remove {unused}\nwait {0}\n\
                      heal\nwait {0}\nexpect {unused} silent for {0}\nremove {unused}\n",
                     self.timeouts(5)
                 ),

@@ -130,7 +130,7 @@ impl Server {
         self.driver.raft()
     }
 
-    /// Returns the core that a crash would hit, as the rules of a step see it, if `found` is on the disk afterwards.
+    /// Returns the core after its last step that counts, if a crash leaves `found` on the disk.
     ///
     /// Steps that wait for the disk were seen by nobody unless they are a leader's, and do not count if their writes are
     /// lost: see "The slow disk" in `checks/PROPERTIES.md`. A leader whose compaction is lost is judged in the same way.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use raftlab_spec::proof::TAGS;
 
-/// What a step can do that its states do not show, as formulas and in words.
+/// Events that the states before and after a step do not show, each with its formula and its description.
 const EVENTS: [(&str, &str); 4] = [
     ("crashes", "crashes"),
     ("installs", "installs a snapshot"),

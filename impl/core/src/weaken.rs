@@ -176,6 +176,11 @@ impl Effects {
     pub fn committed(&self) -> &[Entry] {
         &self.committed
     }
+
+    /// Returns the snapshot that replaces the state machine before these entries, if there is one.
+    pub fn restored(&self) -> Option<&crate::Snapshot> {
+        self.restored.as_deref()
+    }
 }
 
 /// Helpers for the macro `disabled!`: wrong behavior that is too long to write there.

@@ -80,6 +80,7 @@ pub use property::{
     Phase, Property, SESSIONS, STEP_RULES, Schedule, restart_obeys_rules,
 };
 pub use raftlab_explorer::{catch_panic, panic_message};
+pub use raftlab_spec::ConfigScan;
 pub use server::{
     AppliedHistory, Clock, CommitQuorum, Ghosts, Group, Observed, Server, StaleRead, StepViolation,
 };

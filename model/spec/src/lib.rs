@@ -1,4 +1,5 @@
-//! The rules of one step of a Raft server. `RULES.md` states them, and three things use that text:
+//! The rules of one step of a Raft server. `RULES.md` states them, [`language`] translates them, and three things use
+//! that text:
 //!
 //! | | question |
 //! |---|---|
@@ -6,10 +7,9 @@
 //! | [`Step`] | Does this step of the real core obey them? |
 //! | [`one_server`] | Does every step obey them, for every input within some bounds? |
 
-mod language;
+pub mod language;
 pub mod one_server;
 pub mod proof;
 mod step;
 
-pub use language::Item;
-pub use step::{RULES, Step, StepRule, rule};
+pub use step::{ConfigScan, RULES, Step, StepRule, rule};

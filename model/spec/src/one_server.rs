@@ -8,11 +8,12 @@
 
 mod host;
 mod inputs;
+mod symmetry;
 
 use std::fmt;
 use std::sync::Arc;
 
-use raftlab_core::{Command, Config, Entry, Features, Input, Limits, Names, NodeId, Role, Rule, Voters};
+use raftlab_core::{Config, Entry, Features, Input, Limits, NodeId, ReadId, ReadMode, Role, Rule, Voters};
 use raftlab_explorer::{Explorer, Plain, explore_model};
 use stateright::{Model, Property};
 
@@ -20,6 +21,10 @@ pub use self::host::{Broken, Event, Host, PREMISES};
 
 /// The server under test.
 const ME: NodeId = NodeId(1);
+/// Number of reads that can wait at the same time.
+const READS_MAX: u64 = 2;
+/// Highest round of heartbeats in a term.
+const ROUNDS_MAX: u64 = 2;
 
 /// Bounds of one search.
 #[derive(Clone, Copy, Debug)]
@@ -39,8 +44,12 @@ pub struct Row {
 pub enum Extra {
     /// One more server can join, and any can leave.
     Changes,
+    /// One more server can join, and the server under test can leave. That is a part of [`Changes`], and much cheaper.
+    Join,
     /// Compaction, and snapshots of two chunks.
     Snapshots,
+    /// Each chunk is stored before the next input arrives. This narrows [`Snapshots`].
+    FastChunks,
     /// Pre-vote, check-quorum and leadership transfers.
     PreVote,
     /// One more step can wait behind any write, and the state machine can survive a crash. Without this, only candidates and
@@ -48,9 +57,20 @@ pub enum Extra {
     Queue,
     /// Two more steps can wait behind any write, so the driver joins their effects.
     LongQueue,
+    /// Reads by `ReadIndex`: two at a time, and two rounds of heartbeats in a term.
+    Reads,
+    /// Reads through the log.
+    LogReads,
+    /// The default [`Limits`]. Otherwise a window has room for two entries, and never grows.
+    DefaultLimits,
 }
 
-use Extra::{Changes, LongQueue, PreVote, Queue, Snapshots};
+use Extra::{
+    Changes, DefaultLimits, FastChunks, Join, LogReads, LongQueue, PreVote, Queue, Reads, Snapshots,
+};
+
+/// The settings with which `raftlab-server` starts if it gets no options.
+pub const SHIPPED: &[Extra] = &[PreVote, Queue, Reads, DefaultLimits];
 
 /// The rows of the default check.
 pub const QUICK: &[Row] = &[
@@ -66,6 +86,13 @@ pub const QUICK: &[Row] = &[
     // With two entries, one can follow a snapshot.
     Row { voters: 1, terms: 1, entries: 2, with: &[Changes, Snapshots] },
     Row { voters: 2, terms: 1, entries: 2, with: &[Snapshots, Queue] },
+    Row { voters: 3, terms: 2, entries: 1, with: &[Reads] },
+    Row { voters: 5, terms: 1, entries: 1, with: &[Reads] },
+    Row { voters: 3, terms: 1, entries: 3, with: &[LogReads] },
+    Row { voters: 3, terms: 2, entries: 1, with: SHIPPED },
+    Row { voters: 3, terms: 2, entries: 2, with: &[Join] },
+    Row { voters: 2, terms: 1, entries: 2, with: &[Join, Reads] },
+    Row { voters: 1, terms: 2, entries: 2, with: &[Join, Snapshots, FastChunks] },
 ];
 
 /// The rows of the deep tier.
@@ -80,6 +107,9 @@ pub const DEEP: &[Row] = &[
     Row { voters: 2, terms: 2, entries: 1, with: &[Changes, Snapshots] },
     Row { voters: 2, terms: 2, entries: 1, with: &[Snapshots, Queue] },
     Row { voters: 2, terms: 1, entries: 2, with: &[Snapshots, LongQueue] },
+    Row { voters: 1, terms: 2, entries: 2, with: &[Join, Snapshots] },
+    Row { voters: 3, terms: 2, entries: 2, with: &[Reads] },
+    Row { voters: 3, terms: 1, entries: 2, with: &[Changes, Reads] },
 ];
 
 /// One server as a model. An action is the index of an event.
@@ -89,23 +119,46 @@ pub struct OneServer {
     events: Vec<Event>,
 }
 
-/// New names for the peers that vote at the start: the first of the list becomes n2, and so on.
-struct Order(Vec<NodeId>);
-
-impl Names for Order {
-    fn node(&self, id: NodeId) -> NodeId {
-        self.0.iter().zip(2..).find(|(old, _)| **old == id).map_or(id, |(_, new)| NodeId(new))
-    }
-
-    fn command(&self, command: &Command) -> Command {
-        command.clone()
-    }
-}
-
 impl Row {
+    /// Returns the settings of the server under test.
+    ///
+    /// # Panics
+    ///
+    /// Panics if the row has no voter.
+    pub fn config(&self) -> Config {
+        let features = Features {
+            pre_vote: self.has(PreVote),
+            check_quorum: self.has(PreVote),
+            reads: if self.has(LogReads) { ReadMode::Log } else { ReadMode::Index },
+            ..Features::default()
+        };
+
+        let window = 2 * Entry::OVERHEAD_BYTES;
+        let small = Limits {
+            chunk_bytes: 1,
+            window_bytes_min: window,
+            window_bytes_max: window,
+            ..Limits::default()
+        };
+        let limits = if self.has(DefaultLimits) { Limits::default() } else { small };
+
+        let config =
+            Config::new(ME, Voters::new((1..=self.voters).map(NodeId))).expect("the row has a voter");
+        config.with(features).with_limits(limits).expect("the limits are valid")
+    }
+
+    /// Returns the server that can join, if the row has one.
+    fn newcomer(&self) -> Option<NodeId> {
+        (self.has(Changes) || self.has(Join)).then_some(NodeId(self.voters + 1))
+    }
+
+    fn has(&self, extra: Extra) -> bool {
+        self.with.contains(&extra)
+    }
+
     /// Returns the number of steps that can wait behind a write.
     fn queue(&self) -> usize {
-        if self.with.contains(&LongQueue) { 2 } else { self.with.contains(&Queue).into() }
+        if self.has(LongQueue) { 2 } else { self.has(Queue).into() }
     }
 }
 
@@ -113,8 +166,24 @@ impl fmt::Display for Row {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let plural = if self.voters == 1 { "" } else { "s" };
         write!(f, "{} voter{plural} · terms <= {} · entries <= {}", self.voters, self.terms, self.entries)?;
-        let names = ["changes", "snapshots", "pre-vote", "disk queue", "long queue"];
-        self.with.iter().try_for_each(|extra| write!(f, " · {}", names[*extra as usize]))
+        if self.with == SHIPPED {
+            return f.write_str(" · the server's default settings");
+        }
+        for extra in self.with {
+            f.write_str(match extra {
+                Changes => " · changes",
+                Join => " · a new member",
+                Snapshots => " · snapshots",
+                FastChunks => " stored at once",
+                PreVote => " · pre-vote",
+                Queue => " · disk queue",
+                LongQueue => " · long queue",
+                Reads => " · reads",
+                LogReads => " · log reads",
+                DefaultLimits => " · default limits",
+            })?;
+        }
+        Ok(())
     }
 }
 
@@ -125,27 +194,13 @@ impl OneServer {
     ///
     /// Panics if the row has no voter.
     pub fn new(row: Row, without: Option<Rule>) -> OneServer {
-        let (is_on, window) = (row.with.contains(&PreVote), 2 * Entry::OVERHEAD_BYTES);
-        let limits = Limits {
-            chunk_bytes: 1,
-            window_bytes_min: window,
-            window_bytes_max: window,
-            ..Limits::default()
-        };
-        let config = Config::new(ME, Voters::new((1..=row.voters).map(NodeId)))
-            .and_then(|config| config.with_limits(limits));
-        let config = config.expect("a voter").with(Features {
-            pre_vote: is_on,
-            check_quorum: is_on,
-            ..Features::default()
-        });
-        let events = inputs::all(&row, config.initial_membership());
-        OneServer { row, events, config: without.into_iter().fold(config, Config::without).into() }
+        let config = without.into_iter().fold(row.config(), Config::without);
+        OneServer { row, events: inputs::all(&row), config: config.into() }
     }
 
     /// Returns the search, to which limits can be added.
     pub fn explorer(&self) -> Explorer<'_, Plain<OneServer>> {
-        explore_model(self).representative(|host| host.renamed(&sorted_peers(host)))
+        explore_model(self).representative(symmetry::representative)
     }
 
     /// Returns each event of a path, with the server after it. A step that panics leaves the server as it was.
@@ -161,31 +216,15 @@ impl OneServer {
     }
 }
 
-/// Sorts the peers by what the server knows of them.
-fn sorted_peers(host: &Host) -> Order {
-    let raft = host.raft();
-    let mut peers: Vec<_> = raft.config().initial_membership().servers().skip(1).collect();
-    peers.sort_by_key(|&peer| {
-        let has_replied = match raft.role() {
-            Role::PreCandidate { votes } | Role::Candidate { votes } => votes.contains(&peer),
-            Role::Leader { quorum, .. } => quorum.heard.contains(&peer),
-            Role::Follower { leader, .. } => *leader == Some(peer),
-        };
-        (raft.progress(peer), has_replied, raft.voted_for() == Some(peer), raft.membership().standing(peer))
-    });
-    Order(peers)
-}
-
-/// Returns the peers that can change names with an earlier one, without any change to the server.
-fn twins(host: &Host) -> Vec<NodeId> {
-    let Order(peers) = sorted_peers(host);
-    let sorted = host.renamed(&Order(peers.clone()));
-    let is_twin = |&at: &usize| {
-        let mut swapped = peers.clone();
-        swapped.swap(at - 1, at);
-        host.renamed(&Order(swapped)) == sorted
+/// Returns the lowest id that no waiting read has.
+fn unused_read_id(host: &Host) -> Option<ReadId> {
+    let is_waiting = |id: &ReadId| {
+        host.raft().reads().is_some_and(|reads| {
+            let is_in_round = reads.open.as_ref().is_some_and(|open| open.reads.contains(id));
+            is_in_round || reads.waiting.contains(id) || reads.logged.iter().any(|read| read.id == *id)
+        })
     };
-    (1..peers.len()).filter(is_twin).map(|at| peers[at]).collect()
+    (1..=READS_MAX).map(ReadId).find(|id| !is_waiting(id))
 }
 
 impl Model for OneServer {
@@ -198,13 +237,23 @@ impl Model for OneServer {
 
     fn actions(&self, host: &Host, actions: &mut Vec<usize>) {
         let is_follower = matches!(host.raft().role(), Role::Follower { .. });
-        let waits = is_follower && host.is_writing() && self.row.queue() == 0;
-        let twins = if waits { Vec::new() } else { twins(host) };
-        actions.extend((0..self.events.len()).filter(|&at| match &self.events[at] {
-            Event::Sync | Event::Crash { .. } => true,
-            Event::Input(Input::Receive { from, .. }) => !waits && !twins.contains(from),
-            _ => !waits,
-        }));
+        let waits_for_write = is_follower && host.is_writing() && self.row.queue() == 0;
+        let waits_for_chunk = host.has_chunks() && self.row.has(FastChunks);
+        let takes_input = !waits_for_write && !waits_for_chunk;
+        let twins = if takes_input { symmetry::twins(host) } else { Vec::new() };
+
+        for (action, event) in self.events.iter().enumerate() {
+            let is_possible = match event {
+                Event::Sync | Event::Crash { .. } => true,
+                Event::Store | Event::FailToStore => !waits_for_write,
+                Event::Input(Input::Receive { from, .. }) => takes_input && !twins.contains(from),
+                Event::Input(Input::Read(id)) => takes_input && Some(*id) == unused_read_id(host),
+                Event::Input(_) => takes_input,
+            };
+            if is_possible {
+                actions.push(action);
+            }
+        }
     }
 
     fn next_state(&self, host: &Host, at: usize) -> Option<Host> {
@@ -212,9 +261,12 @@ impl Model for OneServer {
     }
 
     fn within_boundary(&self, host: &Host) -> bool {
-        let (raft, row) = (host.raft(), self.row);
-        let is_small = raft.term().0 <= row.terms && raft.log().last().index.0 <= row.entries;
-        !host.broken.is_empty() || is_small && host.is_queue_within(row.queue())
+        let raft = host.raft();
+        let round = raft.reads().map_or(0, |reads| reads.round.0);
+        let is_small = raft.term().0 <= self.row.terms
+            && raft.log().last().index.0 <= self.row.entries
+            && round <= ROUNDS_MAX;
+        !host.broken.is_empty() || is_small && host.is_queue_within(self.row.queue())
     }
 
     fn properties(&self) -> Vec<Property<Self>> {

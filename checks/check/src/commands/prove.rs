@@ -10,8 +10,9 @@ use raftlab_checker::gallery;
 use raftlab_cli::WriteOut;
 use raftlab_cli::console::fit;
 use raftlab_cli::rundir::RunDir;
+use raftlab_spec::language::{self, Keyword, Statement};
 use raftlab_spec::proof::Proof;
-use raftlab_spec::{Item, RULES, StepRule};
+use raftlab_spec::{RULES, StepRule};
 use raftlab_units::{Failure, suggest};
 use raftlab_viewer::Verdict;
 use rayon::prelude::*;
@@ -25,17 +26,21 @@ use crate::report::paint;
 
 const MEANING: &str = "the rules are proved for any number of servers, terms and entries
 code    obeys the rules within the local bounds of `check steps`, and is not itself proved
-trusts  the solver, the assumptions in model/spec/PROOF.md, and the translation of the rules and of the core's state
-absent  reads, leases and liveness are not covered";
+trusts  the solver, the assumptions in model/spec/PROOF.md, the translation of the rules and of the core's state, and that \
+a state machine can read back the bytes that it has saved
+reads   the rules for ReadIndex are only checked against the code, and not proved to suffice
+absent  leases and liveness are not covered";
 
 /// Proves the theorems, or shows where that fails without a rule.
 pub(super) fn prove(args: &ProveArgs, context: &Context) -> Result<u8, Failure> {
     let without = args.without.as_deref().map(rule_named).transpose()?;
-    let (solver, began) = (Solver::find(args.solver.as_deref(), context.seed)?, Instant::now());
-    let (dir, proof) =
-        (RunDir::create(context.common.out.as_deref(), "prove")?, Proof::new(without.map(|rule| rule.name)));
+    let solver = Solver::find(args.solver.as_deref(), context.seed)?;
+    let began = Instant::now();
+    let dir = RunDir::create(context.common.out.as_deref(), "prove")?;
+    let proof = Proof::new(without.map(|rule| rule.name)).map_err(|error| mistake(&error))?;
+
     let say = |text: String| context.print(WriteOut::Table, &fit(&(text + "\n")));
-    let [rules, parts] = ["rule", "invariant"].map(|keyword| proof.all(keyword).count());
+    let [rules, parts] = [Keyword::Rule, Keyword::Invariant].map(|keyword| proof.all(keyword).count());
     say(format!("proof   {rules} rules of model/spec/RULES.md · an invariant of {parts} parts"));
     without.inspect(|rule| {
         say(format!("rule    without `{}`: {} ({})", rule.name, rule.statement, rule.section));
@@ -58,10 +63,10 @@ pub(super) fn prove(args: &ProveArgs, context: &Context) -> Result<u8, Failure> 
     };
     if verdict == Verdict::Verified {
         let good = context.console.green("✔");
-        proof.all("theorem").for_each(|theorem| {
+        proof.all(Keyword::Theorem).for_each(|theorem| {
             say(format!("{good} {:20}  {}", theorem.name.replace('-', " "), theorem.text));
         });
-        let names: Vec<_> = proof.all("example").map(|example| &*example.name).collect();
+        let names: Vec<_> = proof.all(Keyword::Example).map(|example| &*example.name).collect();
         say(format!("{good} {:20}  The assumptions allow: {}.", "no contradiction", names.join(", ")));
     }
     let guards = without.iter().flat_map(|rule| rule.guards).filter_map(|guard| gallery::named(guard));
@@ -79,7 +84,24 @@ pub(super) fn prove(args: &ProveArgs, context: &Context) -> Result<u8, Failure> 
 /// Returns the rule with this name, or the one that the core's guard of this name upholds.
 fn rule_named(name: &str) -> Result<&'static StepRule, Failure> {
     let rule = StepRule::named(name).or(RULES.iter().find(|rule| rule.guards.contains(&name)));
-    rule.ok_or_else(|| unknown_rule("rule of RULES.md", name, RULES.iter().map(|rule| rule.name)))
+    let rule =
+        rule.ok_or_else(|| unknown_rule("rule of RULES.md", name, RULES.iter().map(|rule| rule.name)))?;
+    if !rule.is_proved {
+        let advice = rule
+            .guards
+            .first()
+            .map_or("check steps".into(), |guard| format!("check steps --without {guard}"));
+        return Err(Failure::usage(format!(
+            "`{}` is a rule for reads, which the proof does not cover: try `{advice}`",
+            rule.name
+        )));
+    }
+    Ok(rule)
+}
+
+/// Returns the failure for a mistake in the rules or in the proof.
+fn mistake(error: &language::Error) -> Failure {
+    Failure::data(error.to_string())
 }
 
 /// Returns the failure for a name that is not among the `known` ones of a `kind`. If another command knows it, says which.
@@ -102,10 +124,11 @@ fn first_open(
     dir: &RunDir,
     context: &Context,
 ) -> Result<Option<String>, Failure> {
-    let (all, done) = (proof.obligations(), AtomicUsize::new(0));
+    let all = proof.obligations().map_err(|error| mistake(&error))?;
+    let done = AtomicUsize::new(0);
     let answers = all.par_iter().with_max_len(1).map(|part| {
         let done = done.fetch_add(1, Ordering::Relaxed);
-        context.console.progress(|| format!("{done} of {} queries · {}", all.len(), part.item.name));
+        context.console.progress(|| format!("{done} of {} queries · {}", all.len(), part.statement.name));
         (part, solver.solve(&part.query))
     });
     let Some((part, answer)) = answers.find_any(|(_, answer)| !matches!(answer, Ok(Answer::Unsatisfiable)))
@@ -115,9 +138,9 @@ fn first_open(
     let (_, file) = (answer?, dir.write("open.smt2", &format!("{}(check-sat)\n", part.query))?);
     Ok(Some(format!(
         "the solver did not prove `{}` ({}). {}\nquery   {}",
-        part.item.name,
+        part.statement.name,
         part.case,
-        part.item.text,
+        part.statement.text,
         file.display()
     )))
 }
@@ -127,17 +150,23 @@ fn counterexample<'p>(
     proof: &'p Proof,
     solver: &Solver,
     say: &dyn Fn(String),
-) -> Result<Option<&'p Item>, Failure> {
+) -> Result<Option<&'p Statement>, Failure> {
     // One step rarely breaks a theorem, and it would take long to rule that out.
-    for (keyword, attempts) in [("theorem", &[2][..]), ("invariant", &[5, 15])] {
+    for (keyword, attempts) in [(Keyword::Theorem, &[2][..]), (Keyword::Invariant, &[5, 15])] {
         let after: Vec<_> = proof.all(keyword).map(|item| format!("{}'", item.name)).collect();
         let wanted = [after.clone(), example::wanted()].concat();
         let step = format!("sender(INPUT) != NOBODY and not ({})", after.join(" and "));
-        let (query, commands) = proof.small(&step, &wanted);
-        if let Answer::Satisfiable(values) = solver.solve_within(attempts, &query, &commands)? {
+        let query = proof.small(&step, &wanted).map_err(|error| mistake(&error))?;
+        if let Answer::Satisfiable(values) =
+            solver.solve_within(attempts, &query.assertions, &query.commands)?
+        {
             let broken =
                 proof.all(keyword).zip(&values).find(|(_, holds)| **holds == 0).map(|(item, _)| item);
-            Values(wanted.into_iter().zip(values).collect()).lines().into_iter().for_each(say);
+            let values = Values {
+                specification: proof.specification(),
+                by_expression: wanted.into_iter().zip(values).collect(),
+            };
+            values.lines().into_iter().for_each(say);
             return Ok(broken.inspect(|item| say(format!("broken  `{}`: {}", item.name, item.text))));
         }
     }
@@ -146,8 +175,9 @@ fn counterexample<'p>(
 
 /// Returns the verdict of a complete proof: it counts only if its assumptions allow each of the examples.
 fn examples(proof: &Proof, solver: &Solver) -> Result<(Verdict, String), Failure> {
-    for Item { name, text, .. } in proof.all("example") {
-        match solver.solve(&proof.small(name, &[]).0)? {
+    for Statement { name, text, .. } in proof.all(Keyword::Example) {
+        let query = proof.small(name, &[]).map_err(|error| mistake(&error))?;
+        match solver.solve(&query.assertions)? {
             Answer::Satisfiable(_) => {}
             Answer::Unsatisfiable => {
                 return Ok((

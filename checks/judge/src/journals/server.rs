@@ -11,7 +11,7 @@ use raftlab_core::{
     Answer, Apply, Batch, Body, Config, Driver, Durable, Effects, Index, Input, Message, NodeId, Options,
     Part, Raft, Snapshot, Time, Timer, Voters, Write,
 };
-use raftlab_model::{self as model, AppliedHistory, CoreStep, Ghosts, Observed, panic_message};
+use raftlab_model::{self as model, AppliedHistory, ConfigScan, CoreStep, Ghosts, Observed, panic_message};
 use raftlab_node::journal::{CoreStart, Step, StepDigest};
 
 use super::properties::PropertyChecks;
@@ -38,6 +38,7 @@ pub struct Server {
     /// History that properties read, such as the terms led. The applied entries are not part of it.
     pub ghosts: Ghosts,
     pub(super) state_machine: StateMachine,
+    config_scan: ConfigScan,
     /// Messages that the core has produced since the driver last held nothing back. `None` if steps are not checked.
     produced: Option<BTreeSet<(NodeId, Message)>>,
 }
@@ -104,6 +105,7 @@ impl Server {
             highest_applied: Index(0),
             ghosts: Ghosts::default(),
             state_machine: StateMachine::default(),
+            config_scan: ConfigScan::default(),
             produced: None,
         };
         server.note_step();
@@ -238,6 +240,7 @@ impl Server {
             result.record(effects);
             if let Some(checks) = checks {
                 let step = CoreStep::new(Some((&self.before, &step.input)), raft, effects);
+                let step = CoreStep { scan: Some(&self.config_scan), ..step };
                 checks.check_core_step(&step);
                 self.produced.get_or_insert_default().extend(step.sent.into_iter().filter(is_never_joined));
             }

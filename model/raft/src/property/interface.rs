@@ -7,6 +7,7 @@ use raftlab_core::{
     Answer, AppendResult, Body, Change, Effects, Flow, Index, Input, LeaseState, LogId, Membership, Message,
     NodeId, Payload, Progress, Raft, ReadAt, ReadId, Refusal, Role, Span, Standing, Stored, Timer,
 };
+use raftlab_spec::ConfigScan;
 
 use super::impossible::ignores_impossible_cached;
 use super::membership::members_below;
@@ -26,6 +27,8 @@ pub struct CoreStep<'a> {
     pub effects: &'a Effects,
     /// All messages of the step, including those that wait for the disk.
     pub sent: Vec<(NodeId, Message)>,
+    /// How far earlier steps have searched the log for configurations. It saves time with long logs.
+    pub scan: Option<&'a ConfigScan>,
 }
 
 impl<'a> CoreStep<'a> {
@@ -42,7 +45,7 @@ impl<'a> CoreStep<'a> {
             Ok::<(), Infallible>(())
         });
         assert_eq!(written, effects.writes().len(), "messages leave, but the disk has not got the writes");
-        CoreStep { before, input, raft, effects, sent: outbox.messages }
+        CoreStep { before, input, raft, effects, sent: outbox.messages, scan: None }
     }
 }
 

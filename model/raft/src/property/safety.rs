@@ -28,10 +28,9 @@ pub fn obeys(rule: &StepRule, before: Observed, after: Observed) -> CheckResult 
 }
 
 /// Checks all rules of `RULES.md`.
-pub fn obeys_all(&CoreStep { before, input, raft, effects, .. }: &CoreStep) -> CheckResult {
-    before
-        .zip(input)
-        .map_or(Ok(()), |(before, input)| breaks_no_rule(&Step::new(before, input, raft, effects)))
+pub fn obeys_all(&CoreStep { before, input, raft, effects, scan, .. }: &CoreStep) -> CheckResult {
+    let (Some(before), Some(input)) = (before, input) else { return Ok(()) };
+    breaks_no_rule(&Step::new(before, input, raft, effects).continuing(scan))
 }
 
 /// Checks all rules of `RULES.md` for a crash of `before`, which restarts as `after`.
@@ -40,7 +39,7 @@ pub fn obeys_all(&CoreStep { before, input, raft, effects, .. }: &CoreStep) -> C
 ///
 /// Returns the first rule that is broken, and what has changed.
 pub fn restart_obeys_rules(before: &Raft, after: &Raft) -> CheckResult {
-    breaks_no_rule(&Step::crash(before, before.log(), after))
+    breaks_no_rule(&Step::crash(before, after))
 }
 
 fn breaks_no_rule(step: &Step) -> CheckResult {

@@ -1,16 +1,16 @@
 //! One driver with a slow disk, and the checks of each of its events.
 //!
 //! In the rules, a step and its writes are one. On a slow disk, a crash can lose the writes of several steps. The
-//! [`PREMISES`] say that nobody has seen these steps, so they can be struck from the execution. A leader's steps are seen
-//! at once, and the rule `crash-keeps-log` says what it may lose. `checks/PROPERTIES.md` has the whole argument.
+//! [`PREMISES`] say that no other server has seen these steps, so they can be struck from the execution. A leader's steps
+//! are seen at once, and the rule `crash-keeps-log` says what it may lose. `checks/PROPERTIES.md` has the whole argument.
 
 use std::convert::Infallible;
 use std::fmt;
 use std::sync::Arc;
 
 use raftlab_core::{
-    Apply, Batch, Body, Chunk, Config, Driver, Durable, Effects, Entry, Index, Input, Message, Names, NodeId,
-    Options, Output, Payload, Raft, Time, Timer, Write,
+    Apply, Batch, Body, Chunk, Config, Driver, Durable, Effects, Entry, Index, Input, Membership, Message,
+    Names, NodeId, Options, Output, Payload, Raft, ReadAt, Role, Snapshot, Stored, Time, Timer, Write,
 };
 
 use crate::step::Step;
@@ -18,17 +18,35 @@ use crate::step::Step;
 /// The name and the statement of a rule or premise.
 pub type Broken = (&'static str, &'static str);
 
+const WRITES_MATCH_STATE: Broken = (
+    "writes-match-state",
+    "With its pending writes, the disk has the server's term, vote, log and snapshot.",
+);
+const EFFECTS_WAIT_FOR_DISK: Broken = (
+    "effects-wait-for-disk",
+    "Each effect comes from the core, and only a leader's leave before all earlier writes are on disk.",
+);
+const APPLY_IN_ORDER: Broken = (
+    "apply-in-order",
+    "The state machine gets each entry once and in order, and a read only after its readIndex.",
+);
+const LEADER_CAN_CRASH: Broken =
+    ("leader-can-crash", "If a leader crashed now and lost its pending writes, that would obey the rules.");
+const WRITES_CANNOT_TEAR: Broken =
+    ("writes-cannot-tear", "A step writes its term and vote first, and then at most one record of its log.");
+const CHUNKS_ARE_PASSED_ON: Broken = (
+    "chunks-are-passed-on",
+    "The host gets chunks as the core has produced them, and reports a whole snapshot as its last chunk describes it.",
+);
+
 /// What the driver must do for the rules to apply to a server with a slow disk.
 pub const PREMISES: [Broken; 6] = [
-    (
-        "writes-match-state",
-        "With its pending writes, the disk has the server's term, vote, log and snapshot.",
-    ),
-    ("effects-wait-for-disk", "Only a leader's effects leave before all earlier writes are on disk."),
-    ("apply-in-order", "The state machine gets each entry once, and in order."),
-    ("leader-can-crash", "If a leader crashed now and lost its pending writes, that would obey the rules."),
-    ("writes-cannot-tear", "A step writes its term and vote first, and then at most one record of its log."),
-    ("configurations-are-listed", "The log's list of configurations has exactly those among its entries."),
+    WRITES_MATCH_STATE,
+    EFFECTS_WAIT_FOR_DISK,
+    APPLY_IN_ORDER,
+    LEADER_CAN_CRASH,
+    WRITES_CANNOT_TEAR,
+    CHUNKS_ARE_PASSED_ON,
 ];
 
 /// Something that happens to the server.
@@ -52,7 +70,7 @@ pub enum Event {
 }
 
 /// A server, its disk and its state machine.
-#[derive(Clone, Debug, PartialEq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Host {
     config: Arc<Config>,
     driver: Driver,
@@ -67,11 +85,28 @@ pub struct Host {
     pub broken: Vec<Broken>,
 }
 
-/// An effect that others can see.
+/// An effect that other servers or clients can see.
 #[derive(PartialEq)]
 enum Visible<'a> {
     Message(&'a (NodeId, Message)),
+    Restore(&'a Snapshot),
     Entry(&'a Entry),
+    Read(&'a ReadAt),
+}
+
+/// What the core and the driver have made of one input.
+struct Reaction<'a> {
+    effects: &'a Effects,
+    output: &'a Output,
+    /// True if this is a step of a leader, which may be the step that ends its leadership.
+    leads: bool,
+    /// Number of records whose write the input confirms.
+    confirmed_records: usize,
+}
+
+/// Returns the host's name for the bytes of the snapshot that ends at `index`.
+pub(super) fn reference(index: Index) -> Arc<[u8]> {
+    index.0.to_le_bytes().into()
 }
 
 impl Host {
@@ -80,13 +115,27 @@ impl Host {
     }
 
     fn start(config: &Arc<Config>, disk: Durable, applied: Index) -> Host {
-        let driver =
-            Driver::start(config.clone(), disk.clone(), Options { applied, ..Options::default() }, Time(0));
-        let (config, disk, chunks, broken) = (config.clone(), disk.into(), Vec::new(), Vec::new());
-        let mut host = Host { config, driver, disk, writing: None, chunks, applied, queued: 0, broken };
+        let options = Options { applied, ..Options::default() };
+        let mut host = Host {
+            config: config.clone(),
+            driver: Driver::start(config.clone(), disk.clone(), options, Time(0)),
+            disk: disk.into(),
+            writing: None,
+            chunks: Vec::new(),
+            applied,
+            queued: 0,
+            broken: Vec::new(),
+        };
+
+        // A start has one visible effect: it restores the snapshot from the disk.
         let output = host.driver.output();
-        host.broken.extend((!output.messages.is_empty()).then_some(PREMISES[1]));
-        host.carry_out(output, true);
+        let saved = host.disk.snapshot.as_deref().map(Visible::Restore);
+        let only_restores = leaving(&output).all(|effect| Some(effect) == saved);
+        host.require(only_restores && output.messages.is_empty(), EFFECTS_WAIT_FOR_DISK);
+
+        host.carry_out(output);
+        host.require(host.applied >= host.disk.log.base().index, APPLY_IN_ORDER);
+        host.require(host.writes_match_state(), WRITES_MATCH_STATE);
         host
     }
 
@@ -97,6 +146,52 @@ impl Host {
 
     pub(super) fn is_writing(&self) -> bool {
         self.writing.is_some()
+    }
+
+    pub(super) fn has_chunks(&self) -> bool {
+        !self.chunks.is_empty()
+    }
+
+    /// Returns the vote on the disk, and then those that wait for it.
+    pub(super) fn votes(&self) -> impl Iterator<Item = Option<NodeId>> {
+        let pending = self.pending().filter_map(|write| match write {
+            Write::Vote { voted_for, .. } => Some(*voted_for),
+            _ => None,
+        });
+        [self.disk.voted_for].into_iter().chain(pending)
+    }
+
+    /// Returns each configuration that is on the disk or waits for it.
+    pub(super) fn configurations(&self) -> Vec<&Membership> {
+        let mut entries = vec![self.disk.log.entries()];
+        let mut configs: Vec<&Membership> =
+            self.disk.snapshot.iter().map(|snapshot| &*snapshot.membership).collect();
+        configs.extend(self.chunks.iter().map(|chunk| &*chunk.membership));
+        for write in self.pending() {
+            match write {
+                Write::Log { entries: written, .. } => entries.push(written),
+                Write::Snapshot(snapshot) => configs.push(&snapshot.membership),
+                Write::Vote { .. } | Write::Promise(_) => {}
+            }
+        }
+
+        for entry in entries.into_iter().flatten() {
+            if let Payload::Membership(config) = &entry.payload {
+                configs.push(config);
+            }
+        }
+        configs
+    }
+
+    /// Returns the messages for `peer` that wait for the disk, each with the number of its batch.
+    pub(super) fn messages_for(&self, peer: NodeId) -> Vec<(usize, &Message)> {
+        let mut messages = Vec::new();
+        for (batch, effects) in self.driver.unsynced().enumerate() {
+            messages.extend(
+                effects.messages().filter(|(to, _)| *to == peer).map(|(_, message)| (batch, message)),
+            );
+        }
+        messages
     }
 
     pub(super) fn is_queue_within(&self, max: usize) -> bool {
@@ -117,91 +212,127 @@ impl Host {
 
     /// Returns the server after an event, or `None` if the event is impossible or leaves it as it is.
     pub(super) fn after(&self, event: &Event) -> Option<Host> {
-        let (mut next, mut finished) = (self.clone(), 0);
+        let mut next = Host { broken: Vec::new(), ..self.clone() };
+        let mut confirmed_records = 0;
         let input = match event {
             Event::Crash { written, keeps_applied } => return self.crash(*written, *keeps_applied),
             Event::Input(input) => input,
-            Event::Sync => &next
-                .writing
-                .take()?
-                .write(|writes| {
-                    (next.disk, next.queued, finished) =
-                        (with_writes(&self.disk, writes).into(), 0, writes.len());
-                    Ok::<(), Infallible>(())
-                })
-                .ok()?,
-            Event::FailToStore => &std::mem::take(&mut next.chunks).first()?.failed(),
-            Event::Store => {
-                let chunk = self.chunks.first().map(|_| next.chunks.remove(0))?;
-                &if chunk.is_last() { chunk.completed([].into()) } else { chunk.stored() }
+            Event::Sync => {
+                confirmed_records = self.writing.as_ref()?.writes().len();
+                &next.finish_write()?
             }
+            Event::Store => &next.store_chunk()?,
+            Event::FailToStore => &std::mem::take(&mut next.chunks).first()?.failed(),
         };
+
         let mut effects = Effects::default();
         next.driver.step_observed(Time(0), input.clone(), |_, of_step| effects = of_step.clone());
         let output = next.driver.output();
-        // The driver can join messages with entries, so the rules judge these as they leave.
-        let step = Step::new(self.raft(), input, next.raft(), &effects)
-            .sending(output.messages.iter().filter(|sent| has_entries(sent)));
-        next.broken = broken(&step);
-        let leads =
-            next.raft().is_leader() || self.raft().is_leader() && self.raft().term() == next.raft().term();
-        if !self.effects_wait(finished, (&effects, leads), &next, &output) {
-            next.broken.push(PREMISES[1]);
-        }
-        next.broken.extend(can_tear(effects.writes()).then_some(PREMISES[4]));
+
+        // The driver can join messages with entries, so the rules judge these as they leave, too.
+        let mut step = Step::new(self.raft(), input, next.raft(), &effects);
+        step.add_messages(output.messages.iter().filter(|sent| has_entries(sent)));
+        let broken_rules = broken(&step);
+        next.broken.extend(broken_rules);
+
+        let keeps_term = self.raft().term() == next.raft().term();
+        let leads = is_leader(next.raft()) || is_leader(self.raft()) && keeps_term;
+        let reaction = Reaction { effects: &effects, output: &output, leads, confirmed_records };
+        next.require(self.effects_wait(&reaction, &next), EFFECTS_WAIT_FOR_DISK);
+        next.require(!can_tear(effects.writes()), WRITES_CANNOT_TEAR);
+        let has_same_chunks = output.chunks_to_send == effects.chunks_to_send
+            && output.chunks_to_store == effects.chunks_to_store;
+        next.require(has_same_chunks, CHUNKS_ARE_PASSED_ON);
+
         let only_writes = leads && !effects.writes().is_empty();
-        next.queued += usize::from(next.is_writing() && effects.waits_for_disk() && !only_writes);
-        let is_changed = next.driver != self.driver;
-        next.carry_out(output, is_changed);
-        if leads && is_changed {
-            next.broken.extend(next.crash_of(if next.raft().is_leader() {
-                next.raft()
-            } else {
-                self.raft()
-            }));
+        if next.is_writing() && effects.waits_for_disk() && !only_writes {
+            next.queued += 1;
         }
-        (is_changed || next.chunks != self.chunks || !next.broken.is_empty()).then_some(next)
+        next.carry_out(output);
+
+        let is_changed = next.driver != self.driver;
+        if is_changed {
+            next.require(next.writes_match_state(), WRITES_MATCH_STATE);
+        }
+        if is_changed && leads {
+            let leader = if is_leader(next.raft()) { next.raft() } else { self.raft() };
+            next.require(next.can_crash_as(leader), LEADER_CAN_CRASH);
+        }
+        (is_changed || next != *self).then_some(next)
+    }
+
+    /// Records a premise as broken, unless it `holds`.
+    fn require(&mut self, holds: bool, premise: Broken) {
+        if !holds && !self.broken.contains(&premise) {
+            self.broken.push(premise);
+        }
+    }
+
+    /// Puts the current batch on the disk, and returns its confirmation.
+    fn finish_write(&mut self) -> Option<Input> {
+        let Ok(confirmation) = self.writing.take()?.write(|writes| {
+            self.disk = with_writes(&self.disk, writes).into();
+            Ok::<(), Infallible>(())
+        });
+        self.queued = 0;
+        Some(confirmation)
+    }
+
+    /// Stores the oldest chunk that waits, and returns the host's report, for which it uses the core's helpers.
+    fn store_chunk(&mut self) -> Option<Input> {
+        if self.chunks.is_empty() {
+            return None;
+        }
+        let chunk = self.chunks.remove(0);
+        let reference = reference(chunk.last.index);
+        let report = if chunk.is_last() { chunk.completed(reference.clone()) } else { chunk.stored() };
+
+        if let Input::Stored(Stored::Whole(reported)) = &report {
+            let Chunk { last, membership, offset, length, data } = chunk;
+            let is_whole = offset + data.len() as u64 == length;
+            let is_as_described = **reported == Snapshot { last, membership, length, reference };
+            self.require(is_whole && is_as_described, CHUNKS_ARE_PASSED_ON);
+        }
+        Some(report)
     }
 
     /// Passes the driver's output to the disk and the state machine.
-    fn carry_out(&mut self, output: Output, is_changed: bool) {
+    fn carry_out(&mut self, output: Output) {
         self.writing = output.batch.or(self.writing.take());
         self.chunks.extend(output.chunks_to_store);
+
         for apply in output.apply {
             match apply {
-                Apply::Entry(entry) if entry.id.index == self.applied.next() => self.applied = entry.id.index,
-                Apply::Restore(snapshot) if snapshot.last.index > self.disk.log.base().index => {
-                    self.broken.push(PREMISES[1]);
+                Apply::Entry(entry) => {
+                    self.require(entry.id.index.0 == self.applied.0 + 1, APPLY_IN_ORDER);
+                    self.applied = entry.id.index;
                 }
-                Apply::Restore(snapshot) if snapshot.last.index > self.applied => {
+                Apply::Restore(snapshot) => {
+                    self.require(snapshot.last.index <= self.disk.log.base().index, EFFECTS_WAIT_FOR_DISK);
+                    self.require(snapshot.last.index > self.applied, APPLY_IN_ORDER);
                     self.applied = snapshot.last.index;
                 }
-                _ => self.broken.push(PREMISES[2]),
+                Apply::Read(read) => self.require(read.index <= self.applied, APPLY_IN_ORDER),
+                // This host has not asked the driver to decide about snapshots.
+                Apply::TakeSnapshot(_) => self.require(false, APPLY_IN_ORDER),
             }
         }
-        if is_changed {
-            // The rules read that list, because a long log is too slow to scan.
-            let log = self.driver.raft().log();
-            let configs =
-                log.entries().iter().filter(|entry| matches!(entry.payload, Payload::Membership(_)));
-            let is_listed = configs.map(|entry| entry.id.index).eq(log.changes().map(|(at, _)| at));
-            self.broken.extend((!is_listed).then_some(PREMISES[5]));
-            let (Durable { term, voted_for, snapshot, log, .. }, raft) =
-                (with_writes(&self.disk, self.pending()), self.raft());
-            if (term, voted_for, snapshot.as_ref(), &log)
-                != (raft.term(), raft.voted_for(), raft.snapshot(), raft.log())
-            {
-                self.broken.push(PREMISES[0]);
-            }
-        }
+    }
+
+    fn writes_match_state(&self) -> bool {
+        let disk = with_writes(&self.disk, self.pending());
+        let raft = self.raft();
+        disk.term == raft.term()
+            && disk.voted_for == raft.voted_for()
+            && disk.snapshot.as_ref() == raft.snapshot()
+            && disk.log == *raft.log()
     }
 
     /// Returns the writes that are not on disk yet, in order.
     fn pending(&self) -> impl Iterator<Item = &Write> {
-        self.writing
-            .iter()
-            .flat_map(Batch::writes)
-            .chain(self.driver.unsynced().skip(1).flat_map(Effects::writes))
+        let in_progress = self.writing.iter().flat_map(Batch::writes);
+        let next_batch = self.driver.unsynced().skip(1).flat_map(Effects::writes);
+        in_progress.chain(next_batch)
     }
 
     /// Returns the effects that the driver holds back, each with the number of writes that it waits for.
@@ -214,47 +345,40 @@ impl Host {
     }
 
     /// Returns whether each effect that leaves or waits after a step comes from the core, and has overtaken no write.
-    fn effects_wait(
-        &self,
-        finished: usize,
-        (new, leads): (&Effects, bool),
-        next: &Host,
-        output: &Output,
-    ) -> bool {
-        let all = self.pending().count() + new.writes().len();
-        let applied = output.apply.iter().filter_map(|apply| {
-            if let Apply::Entry(entry) = apply { Some(Visible::Entry(entry)) } else { None }
-        });
-        let leaving =
-            output.messages.iter().filter(|sent| !has_entries(sent)).map(Visible::Message).chain(applied);
-        leaving.map(|effect| (effect, 0)).chain(next.held()).all(|(effect, writes)| {
-            let mut sources =
-                visible(new).map(|effect| (effect, if leads { 0 } else { all })).chain(self.held());
-            sources.any(|(source, needs)| source == effect && needs <= writes + finished)
-        })
+    fn effects_wait(&self, reaction: &Reaction, next: &Host) -> bool {
+        let all_writes = self.pending().count() + reaction.effects.writes().len();
+        let new_effects_need = if reaction.leads { 0 } else { all_writes };
+        let has_source = |effect: &Visible, waits_for: usize| {
+            let new_effects = visible(reaction.effects).map(|source| (source, new_effects_need));
+            let mut sources = new_effects.chain(self.held());
+            sources
+                .any(|(source, needs)| source == *effect && needs <= waits_for + reaction.confirmed_records)
+        };
+
+        leaving(reaction.output).all(|effect| has_source(&effect, 0))
+            && next.held().all(|(effect, waits_for)| has_source(&effect, waits_for))
     }
 
     fn crash(&self, written: usize, keeps_applied: bool) -> Option<Host> {
-        let disk =
-            with_writes(&self.disk, self.writing.as_ref().map_or(&[][..], Batch::writes).get(..written)?);
-        let mut next = Host::start(&self.config, disk, if keeps_applied { self.applied } else { Index(0) });
+        let in_progress = self.writing.as_ref().map_or(&[][..], Batch::writes);
+        let disk = with_writes(&self.disk, in_progress.get(..written)?);
+        let applied = if keeps_applied { self.applied } else { Index(0) };
+        let mut next = Host::start(&self.config, disk, applied);
+
         // With pending writes, the last step that counts is an earlier one, and its state is on the disk.
-        let before = if self.is_writing() {
-            &Raft::recover(self.config.clone(), (*next.disk).clone()).0
-        } else {
-            self.raft()
-        };
-        next.broken.extend(broken(&Step::crash(before, before.log(), next.raft())));
-        next.broken.extend((next.raft().commit() > next.disk.log.base().index).then_some(PREMISES[0]));
+        let before = if self.is_writing() { next.raft() } else { self.raft() };
+        let broken_rules = broken(&Step::crash(before, next.raft()));
+        next.broken.extend(broken_rules);
+        next.require(next.raft().commit() <= next.disk.log.base().index, WRITES_MATCH_STATE);
         Some(next)
     }
 
-    /// Returns a premise if a rule is broken when `leader`, whose effects have left, now loses all pending writes.
-    fn crash_of(&self, leader: &Raft) -> Option<Broken> {
-        let whole =
-            with_writes(&self.disk, self.pending().filter(|write| !matches!(write, Write::Snapshot(_))));
+    /// Returns whether the rules allow that `leader`, whose effects have left, now loses all pending writes.
+    fn can_crash_as(&self, leader: &Raft) -> bool {
+        let is_no_compaction = |write: &&Write| !matches!(write, Write::Snapshot(_));
+        let uncompacted = with_writes(&self.disk, self.pending().filter(is_no_compaction));
         let (restarted, _) = Raft::recover(self.config.clone(), (*self.disk).clone());
-        Step::crash(leader, &whole.log, &restarted).broken().next().map(|_| PREMISES[3])
+        Step::crash_before_compaction(leader, &uncompacted, &restarted).broken().next().is_none()
     }
 }
 
@@ -271,6 +395,7 @@ impl fmt::Display for Event {
                 write!(f, "its {} timer fires", format!("{timer:?}").to_lowercase())
             }
             Event::Input(Input::Propose(_)) => f.write_str("receives a command from a client"),
+            Event::Input(Input::Read(id)) => write!(f, "receives the read {id} from a client"),
             Event::Input(Input::Reconfigure(change)) => write!(f, "is asked to {change}"),
             Event::Input(Input::Transfer(to)) => write!(f, "is asked to transfer leadership to {to}"),
             Event::Input(input) => write!(f, "{input:?}"),
@@ -288,6 +413,10 @@ fn broken(step: &Step) -> Vec<Broken> {
     step.broken().map(|rule| (rule.name, rule.statement)).collect()
 }
 
+fn is_leader(raft: &Raft) -> bool {
+    matches!(raft.role(), Role::Leader { .. })
+}
+
 /// Returns whether a crash between the records of one step can leave more than a new term and vote.
 fn can_tear(writes: &[Write]) -> bool {
     !matches!(writes, [] | [_] | [Write::Vote { .. }, Write::Log { .. } | Write::Snapshot(_)])
@@ -295,7 +424,9 @@ fn can_tear(writes: &[Write]) -> bool {
 
 fn with_writes<'a>(disk: &Durable, writes: impl IntoIterator<Item = &'a Write>) -> Durable {
     let mut disk = disk.clone();
-    writes.into_iter().for_each(|write| disk.apply(write));
+    for write in writes {
+        disk.apply(write);
+    }
     disk
 }
 
@@ -303,6 +434,22 @@ fn has_entries((_, message): &(NodeId, Message)) -> bool {
     matches!(message.body, Body::AppendEntries { .. })
 }
 
+/// Returns the visible effects that the core has produced in a step.
 fn visible(effects: &Effects) -> impl Iterator<Item = Visible<'_>> {
-    effects.messages().map(Visible::Message).chain(effects.committed().iter().map(Visible::Entry))
+    let messages = effects.messages().map(Visible::Message);
+    let entries = effects.committed().iter().map(Visible::Entry);
+    let reads = effects.reads().iter().map(Visible::Read);
+    messages.chain(effects.restored().map(Visible::Restore)).chain(entries).chain(reads)
+}
+
+/// Returns the visible effects that the driver releases. Messages with entries are left to the rules.
+fn leaving(output: &Output) -> impl Iterator<Item = Visible<'_>> {
+    let messages = output.messages.iter().filter(|sent| !has_entries(sent)).map(Visible::Message);
+    let for_state_machine = output.apply.iter().filter_map(|apply| match apply {
+        Apply::Restore(snapshot) => Some(Visible::Restore(snapshot)),
+        Apply::Entry(entry) => Some(Visible::Entry(entry)),
+        Apply::Read(read) => Some(Visible::Read(read)),
+        Apply::TakeSnapshot(_) => None,
+    });
+    messages.chain(for_state_machine)
 }

@@ -7,10 +7,12 @@ use std::sync::Arc;
 
 use raftlab_core::{
     AppendResult, Body, Change, Chunk, Command, Entry, Index, Input, LogId, Membership, Message, NodeId,
-    Payload, Round, Span, Term, Timer, Voters,
+    Payload, ReadId, Round, Span, Term, Timer, Voters,
 };
 
-use super::{Changes, Event, ME, PreVote, Queue, Row, Snapshots};
+use super::Extra::{Changes, Join, LogReads, PreVote, Queue, Reads, Snapshots};
+use super::host::reference;
+use super::{Event, ME, READS_MAX, ROUNDS_MAX, Row};
 
 /// Length of each snapshot, in chunks of one byte.
 const CHUNKS: u64 = 2;
@@ -18,9 +20,36 @@ const CHUNKS: u64 = 2;
 const RECORDS_MAX: usize = 4;
 
 /// Returns all events. A reply can come from any peer, and so can a request.
-pub(super) fn all(row: &Row, initial: &Membership) -> Vec<Event> {
-    let has = |extra| row.with.contains(&extra);
-    let servers = || (1..=row.voters + u64::from(has(Changes))).map(NodeId);
+pub(super) fn all(row: &Row) -> Vec<Event> {
+    let mut events = vec![Event::Sync, Event::Store, Event::FailToStore];
+    for keeps_applied in [false, true] {
+        if !keeps_applied || row.has(Queue) {
+            events.extend((0..=RECORDS_MAX).map(|written| Event::Crash { written, keeps_applied }));
+        }
+    }
+    events.extend(local_inputs(row).into_iter().map(Event::Input));
+
+    let configs = configurations(row);
+    for term in (0..=row.terms).map(Term) {
+        for body in bodies(row, term, &configs) {
+            for from in servers(row).skip(1) {
+                events.push(Event::Input(Input::Receive {
+                    from,
+                    message: Message { term, body: body.clone() },
+                }));
+            }
+        }
+    }
+    events
+}
+
+/// Returns the voters, and the server that can join.
+fn servers(row: &Row) -> impl Iterator<Item = NodeId> + use<> {
+    (1..=row.voters).map(NodeId).chain(row.newcomer())
+}
+
+/// Returns the timeouts, and the requests of clients, operators and the host.
+fn local_inputs(row: &Row) -> Vec<Input> {
     let timers = [
         Timer::Election,
         Timer::Heartbeat,
@@ -29,111 +58,157 @@ pub(super) fn all(row: &Row, initial: &Membership) -> Vec<Event> {
         Timer::Quorum,
         Timer::Transfer,
     ];
-    let mut inputs: Vec<_> =
-        timers.into_iter().chain(servers().map(Timer::Retry)).map(Input::Timeout).collect();
+    let mut inputs: Vec<Input> =
+        timers.into_iter().chain(servers(row).map(Timer::Retry)).map(Input::Timeout).collect();
     inputs.push(Input::Propose(Command::new(b"x")));
-    inputs.extend(servers().filter(|_| has(PreVote)).map(Input::Transfer));
-    let mut configs = vec![initial.clone()];
-    if has(Changes) {
-        let single = servers().flat_map(|id| {
-            [Change::AddLearner, Change::Promote, Change::Demote, Change::Remove].map(|change| change(id))
-        });
-        let leap = Change::To(Membership::of(Voters::new([ME, NodeId(row.voters + 1)])));
-        inputs.extend(single.chain([leap]).map(Input::Reconfigure));
-        // A leader's configuration has one more learner, one more voter, or any one voter is removed or demoted.
-        let fewer = initial.servers().flat_map(|id| [Change::Remove(id), Change::Demote(id)]);
-        let fewer = fewer.filter_map(|change| initial.after(&change).ok());
-        configs.extend(
-            fewer.chain([initial.clone().with_learners(servers()), Membership::of(Voters::new(servers()))]),
-        );
+
+    if row.has(PreVote) {
+        inputs.extend(servers(row).map(Input::Transfer));
     }
-    let configs: Vec<_> = configs.into_iter().map(Arc::new).collect();
-    let compact = |index| Input::Compact { through: Index(index), length: CHUNKS, reference: [].into() };
-    inputs.extend((1..=row.entries).filter(|_| has(Snapshots)).map(compact));
-    for term in (0..=row.terms).map(Term) {
-        for body in bodies(row, term, &configs) {
-            inputs.extend(
-                servers()
-                    .skip(1)
-                    .map(|from| Input::Receive { from, message: Message { term, body: body.clone() } }),
-            );
+    if row.has(Reads) || row.has(LogReads) {
+        inputs.extend((1..=READS_MAX).map(|id| Input::Read(ReadId(id))));
+    }
+    if row.has(Changes) {
+        for id in servers(row) {
+            let changes =
+                [Change::AddLearner(id), Change::Promote(id), Change::Demote(id), Change::Remove(id)];
+            inputs.extend(changes.map(Input::Reconfigure));
+        }
+        let far_away = Membership::of(Voters::new([ME, NodeId(row.voters + 1)]));
+        inputs.push(Input::Reconfigure(Change::To(far_away)));
+    }
+    if let Some(newcomer) = row.newcomer().filter(|_| row.has(Join)) {
+        let changes = [Change::AddLearner(newcomer), Change::Promote(newcomer), Change::Remove(ME)];
+        inputs.extend(changes.map(Input::Reconfigure));
+    }
+    if row.has(Snapshots) {
+        for through in (1..=row.entries).map(Index) {
+            inputs.push(Input::Compact { through, length: CHUNKS, reference: reference(through) });
         }
     }
-    let crashes =
-        |keeps_applied| (0..=RECORDS_MAX).map(move |written| Event::Crash { written, keeps_applied });
-    let of_disk = [Event::Sync, Event::Store, Event::FailToStore].into_iter().chain(crashes(false));
-    of_disk.chain(crashes(true).filter(|_| has(Queue))).chain(inputs.into_iter().map(Event::Input)).collect()
+    inputs
+}
+
+/// Returns the configurations that a leader can send. The first one is the initial configuration.
+///
+/// In another there is one more voter. With `Changes`, there can also be a learner, or any one voter is removed or demoted.
+fn configurations(row: &Row) -> Vec<Arc<Membership>> {
+    let voters = || (1..=row.voters).map(NodeId);
+    let initial = Membership::of(Voters::new(voters()));
+    let mut configs = vec![initial.clone()];
+
+    if row.has(Changes) {
+        for leaving in voters().filter(|_| row.voters > 1) {
+            let others = Membership::of(Voters::new(voters().filter(|voter| *voter != leaving)));
+            configs.push(others.clone());
+            configs.push(others.with_learners([leaving]));
+        }
+        configs.push(initial.with_learners(servers(row)));
+    }
+    if row.newcomer().is_some() {
+        configs.push(Membership::of(Voters::new(servers(row))));
+    }
+    configs.into_iter().map(Arc::new).collect()
 }
 
 /// Returns the messages of a term.
 fn bodies(row: &Row, term: Term, configs: &[Arc<Membership>]) -> Vec<Body> {
-    let has = |extra| row.with.contains(&extra);
-    let indexes = || (0..=row.entries).map(Index);
-    let ids = indexes().skip(1).flat_map(|index| (1..=term.0).map(move |term| LogId::new(Term(term), index)));
-    let ids: Vec<_> = [LogId::ZERO].into_iter().chain(ids).collect();
-    let mut all = Vec::new();
-    if has(PreVote) {
-        all.extend(ids.iter().map(|&last| Body::PreVote { last }));
-        all.extend((0..=row.terms).flat_map(|asked| {
-            [true, false].map(|granted| Body::PreVoteReply { asked: Term(asked), granted })
-        }));
+    let mut ids = vec![LogId::ZERO];
+    for index in (1..=row.entries).map(Index) {
+        ids.extend((1..=term.0).map(|term| LogId::new(Term(term), index)));
+    }
+
+    let mut bodies = Vec::new();
+    if row.has(PreVote) {
+        bodies.extend(ids.iter().map(|&last| Body::PreVote { last }));
+        for asked in (0..=row.terms).map(Term) {
+            bodies.extend([true, false].map(|granted| Body::PreVoteReply { asked, granted }));
+        }
     }
     // Term 0 has no candidate and no leader.
     if term == Term(0) {
-        return all;
+        return bodies;
     }
-    let (round, payloads) = (Round(0), configs[1..].iter().cloned().map(Payload::Membership));
-    let payloads: Vec<_> = payloads.chain([Payload::Noop]).collect();
-    let reply = |answer| Body::AppendReply { answer, round, promise: Span(0) };
-    all.extend([
-        Body::VoteReply { granted: true },
-        Body::VoteReply { granted: false },
-        Body::NewerTerm,
-        Body::TimeoutNow,
-    ]);
-    all.extend(indexes().map(|matched| reply(AppendResult::Accepted { matched })));
-    for &id in &ids {
-        all.push(Body::RequestVote { last: id, transfer: false });
-        all.extend(has(PreVote).then_some(Body::RequestVote { last: id, transfer: true }));
-        all.extend(
-            (has(Changes) && id.index.0 == row.entries && id.term.0 == row.terms)
-                .then_some(Body::Removed { at: id }),
-        );
-        all.extend(
-            indexes()
-                .filter(|prev| *prev >= id.index)
-                .map(|prev| reply(AppendResult::Rejected { prev, hint: id })),
-        );
-        for entries in continuations(id, &ids, &payloads) {
-            all.extend(indexes().map(|commit| Body::AppendEntries {
-                prev: id,
-                entries: entries.clone(),
-                commit,
-                round,
+
+    bodies.extend([true, false].map(|granted| Body::VoteReply { granted }));
+    bodies.extend([Body::NewerTerm, Body::TimeoutNow]);
+    for &last in &ids {
+        bodies.push(Body::RequestVote { last, transfer: false });
+        if row.has(PreVote) {
+            bodies.push(Body::RequestVote { last, transfer: true });
+        }
+    }
+    if row.has(Changes) && term.0 == row.terms {
+        bodies.push(Body::Removed { at: LogId::new(term, Index(row.entries)) });
+    }
+
+    bodies.extend(append_replies(row, &ids));
+    bodies.extend(append_requests(row, &ids, configs));
+    if row.has(Snapshots) {
+        bodies.extend(snapshot_messages(&ids[1..], configs));
+    }
+    bodies
+}
+
+fn append_replies(row: &Row, ids: &[LogId]) -> Vec<Body> {
+    let mut answers = Vec::new();
+    for index in (0..=row.entries).map(Index) {
+        answers.push(AppendResult::Accepted { matched: index });
+        let hints = ids.iter().filter(|hint| hint.index <= index);
+        answers.extend(hints.map(|&hint| AppendResult::Rejected { prev: index, hint }));
+    }
+
+    let last_round = if row.has(Reads) { ROUNDS_MAX } else { 0 };
+    let mut replies = Vec::new();
+    for round in (0..=last_round).map(Round) {
+        replies.extend(answers.iter().map(|&answer| Body::AppendReply { answer, round, promise: Span(0) }));
+    }
+    replies
+}
+
+fn append_requests(row: &Row, ids: &[LogId], configs: &[Arc<Membership>]) -> Vec<Body> {
+    // A follower only repeats the number of a round, so one number is enough.
+    let round = Round(row.has(Reads).into());
+    let changes = configs[1..].iter().cloned().map(Payload::Membership);
+    let payloads: Vec<Payload> = changes.chain([Payload::Noop]).collect();
+
+    let mut requests = Vec::new();
+    for &prev in ids {
+        for entries in continuations(prev, ids, &payloads) {
+            for commit in (0..=row.entries).map(Index) {
+                requests.push(Body::AppendEntries { prev, entries: entries.clone(), commit, round });
+            }
+        }
+    }
+    requests
+}
+
+/// Returns the chunks of each snapshot that ends in one of `ids`, with and without their byte, and the replies to them.
+fn snapshot_messages(ids: &[LogId], configs: &[Arc<Membership>]) -> Vec<Body> {
+    let mut messages = Vec::new();
+    for &last in ids {
+        for offset in 0..CHUNKS {
+            messages.extend([None, Some(1), Some(2)].map(|refused| Body::SnapshotReply {
+                last,
+                held: offset,
+                refused,
             }));
+            for membership in configs {
+                for data in [&[][..], &offset.to_le_bytes()[..1]] {
+                    let membership = membership.clone();
+                    let chunk = Chunk { last, membership, offset, length: CHUNKS, data: data.into() };
+                    messages.push(Body::InstallSnapshot(chunk));
+                }
+            }
         }
     }
-    for (last, offset) in
-        ids[1..].iter().filter(|_| has(Snapshots)).flat_map(|&id| (0..CHUNKS).map(move |at| (id, at)))
-    {
-        all.extend([None, Some(1), Some(2)].map(|refused| Body::SnapshotReply {
-            last,
-            held: offset,
-            refused,
-        }));
-        for (membership, data) in
-            configs.iter().flat_map(|config| [&[][..], &[0]].map(|data| (config.clone(), data.into())))
-        {
-            all.push(Body::InstallSnapshot(Chunk { last, membership, offset, length: CHUNKS, data }));
-        }
-    }
-    all
+    messages
 }
 
 /// Returns all lists of entries that can follow `prev`, with at most one configuration. The last payload is not one.
 fn continuations(prev: LogId, ids: &[LogId], payloads: &[Payload]) -> Vec<Vec<Entry>> {
     let mut all = vec![Vec::new()];
-    for &id in ids.iter().filter(|id| id.index == prev.index.next() && id.term >= prev.term) {
+    for &id in ids.iter().filter(|id| id.index.0 == prev.index.0 + 1 && id.term >= prev.term) {
         for payload in payloads {
             let later = if *payload == Payload::Noop { payloads } else { &[Payload::Noop] };
             let first = [Entry { id, payload: payload.clone() }];

@@ -2,100 +2,252 @@
 
 use std::collections::BTreeMap;
 
-use raftlab_spec::proof::TAGS;
+use raftlab_spec::language::Specification;
 
-/// Events that the states before and after a step do not show, each with its formula and its description.
-const EVENTS: [(&str, &str); 4] = [
-    ("crashes", "crashes"),
-    ("installs", "installs a snapshot"),
-    ("not chunks-in-order", "puts a snapshot together from the wrong bytes"),
-    ("not snapshot-describes-log", "has a snapshot that matches neither its log nor its leader's"),
-];
+const SERVERS: [&str; 3] = ["n1", "n2", "n3"];
+const MESSAGES: [&str; 2] = ["INPUT", "OUTPUT"];
+const INDEXES: [usize; 3] = [1, 2, 3];
 
-/// Values by the expressions of [`wanted`].
-pub(super) struct Values(pub BTreeMap<String, usize>);
+const KEY: &str =
+    "2@1=x5 is entry 2, of term 1, with the command x5; {n1 n2} are voters; b1 names the bytes of a snapshot";
+
+/// Values by the expressions of [`wanted`]. `true` is 1.
+pub(super) struct Values<'a> {
+    pub specification: &'a Specification,
+    pub by_expression: BTreeMap<String, usize>,
+}
 
 /// Returns the expressions whose values describe a step.
 pub(super) fn wanted() -> Vec<String> {
-    let mut all = ["me", "sent(INPUT)", "sent(OUTPUT)"].map(String::from).to_vec();
-    all.extend(EVENTS.map(|(formula, _)| formula.into()));
-    all.extend((1..=3).flat_map(|i| [format!("applied({i})"), format!("appliedEntry({i})")]));
-    for (server, prime) in [("1", ""), ("2", ""), ("3", ""), ("me", "'")] {
-        all.extend(["Role", "Term", "Vote", "Commit"].map(|name| format!("{name}{prime}({server})")));
-        all.extend((1..=3).flat_map(|n| ["Votes", "Match"].map(|of| format!("{of}{prime}({server}, {n})"))));
-        for entry in (1..=3).map(|index| format!("Log{prime}({server}, {index})")) {
-            all.extend(["", "entryTerm", "isConfig", "voters"].map(|name| format!("{name}({entry})")));
-        }
+    let of_step = [
+        "me",
+        "crashes",
+        "installs",
+        "compacts",
+        "isWhole",
+        "storesChunk",
+        "completes",
+        "fits",
+        "restores",
+        "restoredBytes",
+        "takenIndex",
+        "takenBytes",
+        "savedBytes",
+        "file",
+    ];
+    let mut all = of_step.map(String::from).to_vec();
+    all.extend(snapshot_fields("saved"));
+    for index in INDEXES {
+        all.extend([format!("applied({index})"), format!("appliedEntry({index})")]);
     }
-    let fields = ["kindOf", "termOf", "sender", "receiver", "prevIndex", "prevTerm", "end", "leaderCommit"];
-    all.extend(
-        ["INPUT", "OUTPUT"].iter().flat_map(|message| fields.map(|name| format!("{name}({message})"))),
-    );
+
+    for server in SERVERS {
+        all.extend(server_fields(server, ""));
+    }
+    all.extend(server_fields("me", "'"));
+
+    for message in MESSAGES.into_iter().chain(["storedChunk"]) {
+        let fields = [
+            "sent",
+            "kindOf",
+            "termOf",
+            "sender",
+            "receiver",
+            "prevIndex",
+            "prevTerm",
+            "end",
+            "leaderCommit",
+            "bytesOf",
+            "chunkStart",
+            "chunkEnd",
+        ];
+        all.extend(fields.map(|field| format!("{field}({message})")));
+        all.extend(snapshot_fields(&format!("snapshotOf({message})")));
+    }
     all
 }
 
-impl Values {
+/// Returns the expressions that describe a server. With a `prime`, they describe it after the step.
+fn server_fields(server: &str, prime: &str) -> Vec<String> {
+    let variables = ["Role", "Term", "Vote", "Commit", "Bytes", "IncomingIndex", "IncomingLength"];
+    let mut fields = variables.map(|variable| format!("{variable}{prime}({server})")).to_vec();
+    fields.extend(snapshot_fields(&format!("Snapshot{prime}({server})")));
+
+    for peer in SERVERS {
+        fields.extend(["Votes", "Match"].map(|variable| format!("{variable}{prime}({server}, {peer})")));
+    }
+    for index in INDEXES {
+        let entry = format!("Log{prime}({server}, {index})");
+        fields.extend(["entryTerm", "isConfig", "configIn"].map(|field| format!("{field}({entry})")));
+        fields.push(entry);
+    }
+    fields
+}
+
+fn snapshot_fields(snapshot: &str) -> [String; 4] {
+    ["lastIncludedIndex", "lastIncludedTerm", "configOf", "lengthOf"]
+        .map(|field| format!("{field}({snapshot})"))
+}
+
+impl Values<'_> {
     /// Returns the servers before the step, what happens, and the server that acts after it.
     pub fn lines(&self) -> Vec<String> {
-        let me = self.0["me"];
-        let mut lines: Vec<_> =
-            ["1", "2", "3"].map(|id| format!("before  n{id} {}", self.server(id, ""))).into();
+        let me = server_name(self.number("me"));
+        let mut lines =
+            SERVERS.map(|server| format!("before  {server} {}", self.server(server, ""))).to_vec();
+
         lines.extend(self.message("INPUT").map(|message| format!("input   {message}")));
-        let events = EVENTS.iter().filter(|(formula, _)| self.0[*formula] == 1);
-        lines.extend(events.map(|(_, event)| format!("step    n{me} {event}")));
-        let applied = (1..=3).filter(|i| self.0[&format!("applied({i})")] == 1);
-        let applied = applied.map(|i| (i, self.0[&format!("appliedEntry({i})")]));
-        let wrong = applied
-            .filter(|(i, entry)| *i > self.0["Commit'(me)"] || *entry != self.0[&format!("(Log'(me, {i}))")]);
-        lines.extend(wrong.map(|(i, entry)| format!("step    n{me} applies x{entry} at index {i}")));
-        lines.push(format!("after   n{me} {}", self.server("me", "'")));
-        let sent = ["INPUT", "OUTPUT"].into_iter().filter(|message| self.0[&format!("sent({message})")] == 1);
-        lines.extend(sent.filter_map(|message| Some(format!("sent    {}", self.message(message)?))));
-        lines.push("key     2@1=x5 is entry 2, of term 1, with the command x5; {n1 n2} are voters".into());
+        lines.extend(self.events().into_iter().map(|event| format!("step    {me} {event}")));
+        lines.push(format!("after   {me} {}", self.server("me", "'")));
+
+        for message in MESSAGES.into_iter().filter(|message| self.holds(&format!("sent({message})"))) {
+            lines.extend(self.message(message).map(|message| format!("sent    {message}")));
+        }
+        lines.push(format!("key     {KEY}"));
         lines
     }
 
-    fn server(&self, id: &str, prime: &str) -> String {
-        let of = |name| self.0[&format!("{name}{prime}({id})")];
-        let entries = (1..=3).filter_map(|index| {
-            let of = |name| self.0[&format!("{name}(Log{prime}({id}, {index}))")];
-            let voters: Vec<_> = (1..=3).filter(|id| of("voters") >> (id - 1) & 1 == 1).map(name).collect();
-            let content = if of("isConfig") == 1 {
-                format!("{{{}}}", voters.join(" "))
-            } else {
-                format!("x{}", of(""))
-            };
-            (of("") != 0).then(|| format!("{index}@{}={content}", of("entryTerm")))
-        });
-        let (role, log) = (TAGS[of("Role")].to_lowercase(), entries.collect::<Vec<_>>().join(" "));
-        let each = |name| (1..=3).map(move |n| self.0[&format!("{name}{prime}({id}, {n})")]);
-        let known = match TAGS[of("Role")] {
-            "CANDIDATE" => format!(", {} of 3 votes", each("Votes").sum::<usize>()),
-            "LEADER" => format!(", matchIndex {:?}", each("Match").collect::<Vec<_>>()),
-            _ => String::new(),
-        };
-        format!(
-            "{role}, term {}, vote {}, commit {}, log [{log}]{known}",
-            of("Term"),
-            name(of("Vote")),
-            of("Commit")
-        )
+    /// Describes what the states before and after the step do not show.
+    fn events(&self) -> Vec<String> {
+        let mut events = Vec::new();
+        let saved = format!("{} in b{}", self.snapshot("saved"), self.number("savedBytes"));
+        if self.holds("crashes") {
+            events.push(format!("crashes, and its disk has the snapshot {saved}"));
+        } else if self.holds("isWhole") {
+            events.push(format!("hears from its host that it has stored the snapshot {saved}"));
+        }
+        if self.holds("compacts") {
+            let index = self.number("takenIndex");
+            events.push(format!(
+                "has saved its state machine after entry {index} in b{}",
+                self.number("takenBytes")
+            ));
+        }
+        if self.holds("storesChunk") {
+            let misfit = if self.holds("fits") { "" } else { ", which does not continue its file" };
+            events.push(format!("stores the chunk {}{misfit}", self.chunk("storedChunk")));
+        }
+        if self.holds("completes") {
+            events.push(format!("saves its file, which contains b{}", self.number("file")));
+        }
+        if self.holds("installs") {
+            events.push("installs a snapshot".into());
+        }
+        if self.holds("restores") {
+            events.push(format!("restores its state machine from b{}", self.number("restoredBytes")));
+        }
+
+        for index in INDEXES.into_iter().filter(|index| self.holds(&format!("applied({index})"))) {
+            let entry = self.number(&format!("appliedEntry({index})"));
+            let is_committed =
+                index <= self.number("Commit'(me)") && entry == self.number(&format!("Log'(me, {index})"));
+            if !is_committed {
+                events.push(format!("applies x{entry} at index {index}"));
+            }
+        }
+        events
     }
 
+    fn server(&self, server: &str, prime: &str) -> String {
+        let value = |variable: &str| self.number(&format!("{variable}{prime}({server})"));
+        let of_peers =
+            |variable: &str| SERVERS.map(|peer| self.number(&format!("{variable}{prime}({server}, {peer})")));
+        let role = self.listed("Role", value("Role"));
+        let entries: Vec<String> = INDEXES
+            .into_iter()
+            .filter_map(|index| self.entry(&format!("Log{prime}({server}, {index})"), index))
+            .collect();
+
+        let mut parts = vec![
+            role.to_lowercase(),
+            format!("term {}", value("Term")),
+            format!("vote {}", server_name(value("Vote"))),
+            format!("commit {}", value("Commit")),
+            format!("log [{}]", entries.join(" ")),
+        ];
+        match role {
+            "CANDIDATE" => parts.push(format!("{} of 3 votes", of_peers("Votes").iter().sum::<usize>())),
+            "LEADER" => parts.push(format!("matchIndex {:?}", of_peers("Match"))),
+            _ => {}
+        }
+
+        let snapshot = format!("Snapshot{prime}({server})");
+        if self.number(&format!("lastIncludedIndex({snapshot})")) > 0 || value("Bytes") > 0 {
+            parts.push(format!("snapshot {} in b{}", self.snapshot(&snapshot), value("Bytes")));
+        }
+        if value("IncomingIndex") > 0 {
+            parts.push(format!(
+                "{} bytes of the snapshot to {}",
+                value("IncomingLength"),
+                value("IncomingIndex")
+            ));
+        }
+        parts.join(", ")
+    }
+
+    /// Describes an entry, or returns `None` if the log ends before it.
+    fn entry(&self, entry: &str, index: usize) -> Option<String> {
+        let command = self.number(entry);
+        if command == 0 {
+            return None;
+        }
+
+        let field = |name: &str| self.number(&format!("{name}({entry})"));
+        let content = if field("isConfig") == 1 { voters(field("configIn")) } else { format!("x{command}") };
+        Some(format!("{index}@{}={content}", field("entryTerm")))
+    }
+
+    fn snapshot(&self, snapshot: &str) -> String {
+        let [index, term, config, length] = snapshot_fields(snapshot).map(|field| self.number(&field));
+        format!("to {index}@{term} {} of {length} bytes", voters(config))
+    }
+
+    fn chunk(&self, message: &str) -> String {
+        let field = |name: &str| self.number(&format!("{name}({message})"));
+        let snapshot = self.snapshot(&format!("snapshotOf({message})"));
+        format!("{}..{} of b{}, {snapshot}", field("chunkStart"), field("chunkEnd"), field("bytesOf"))
+    }
+
+    /// Describes a message, or returns `None` if it does not matter to the proof.
     fn message(&self, message: &str) -> Option<String> {
-        let of = |name| self.0[&format!("{name}({message})")];
-        let (prev, end) = (format!("{}@{}", of("prevIndex"), of("prevTerm")), of("end"));
-        let body = match TAGS[of("kindOf")] {
+        let field = |name: &str| self.number(&format!("{name}({message})"));
+        let prev = format!("{}@{}", field("prevIndex"), field("prevTerm"));
+        let body = match self.listed("Kind", field("kindOf")) {
             "REQUEST" => format!("RequestVote last={prev}"),
             "VOTE" => "VoteReply granted".to_string(),
-            "APPEND" => format!("AppendEntries prev={prev} up to {end} commit={}", of("leaderCommit")),
-            "ACK" => format!("AppendReply accepted to {end}"),
+            "APPEND" => {
+                format!("AppendEntries prev={prev} up to {} commit={}", field("end"), field("leaderCommit"))
+            }
+            "ACK" => format!("AppendReply accepted to {}", field("end")),
+            "CHUNK" => format!("InstallSnapshot {}", self.chunk(message)),
             _ => return None,
         };
-        Some(format!("{} → {} in term {}: {body}", name(of("sender")), name(of("receiver")), of("termOf")))
+
+        let sender = server_name(field("sender"));
+        let receiver = server_name(field("receiver"));
+        Some(format!("{sender} → {receiver} in term {}: {body}", field("termOf")))
+    }
+
+    fn number(&self, expression: &str) -> usize {
+        self.by_expression[expression]
+    }
+
+    fn holds(&self, formula: &str) -> bool {
+        self.number(formula) == 1
+    }
+
+    /// Returns the name of a type's value. The bits of the small instance also allow values that have none.
+    fn listed(&self, ty: &str, position: usize) -> &str {
+        self.specification.types[ty].get(position).map_or("OTHER", String::as_str)
     }
 }
 
-fn name(server: usize) -> String {
+fn server_name(server: usize) -> String {
     if server == 0 { "nobody".into() } else { format!("n{server}") }
+}
+
+/// Describes a configuration of the small instance, which has one bit for each voter.
+fn voters(config: usize) -> String {
+    let names: Vec<&str> = (0..3).filter(|bit| config >> bit & 1 == 1).map(|bit| SERVERS[bit]).collect();
+    format!("{{{}}}", names.join(" "))
 }

@@ -1,0 +1,56 @@
+//! The search of one server notices each guard that the rules name.
+
+use raftlab_core::Rule;
+use raftlab_spec::RULES;
+use raftlab_spec::one_server::{Extra, OneServer, QUICK, Row};
+
+/// Returns what the default rows find broken without a guard. Rows that lack its feature are skipped, to save time.
+fn broken_without(guard: Rule) -> Option<Vec<&'static str>> {
+    let needs = match guard {
+        Rule::AppliedEntriesSkipped => &[Extra::Queue][..],
+        Rule::RoundAfterRead
+        | Rule::NewRoundForEachRead
+        | Rule::ReadAfterOwnCommit
+        | Rule::ReadConfirmsLeadership => &[Extra::Reads],
+        Rule::PreVotesAreNoVotes => &[Extra::PreVote],
+        Rule::SnapshotHoldsConfig => &[Extra::Changes, Extra::Snapshots],
+        _ if guard >= Rule::SnapshotUpToItsEnd => &[Extra::Snapshots],
+        _ if guard >= Rule::ConfigAtAppend => &[Extra::Changes],
+        _ => &[],
+    };
+    QUICK.iter().filter(|row| row.with == needs).find_map(|row| {
+        let model = OneServer::new(*row, Some(guard));
+        let report = model.explorer().threads(1).run().unwrap();
+        let (_, host) = model.replay(&report.violations().next()?.path).pop()?;
+        Some(host.broken.iter().map(|(name, _)| *name).collect())
+    })
+}
+
+#[test]
+fn without_a_guard_its_rule_is_broken() {
+    let guarded = RULES.iter().flat_map(|rule| rule.guards.iter().map(|guard| (*guard, rule.name)));
+    let missed =
+        guarded.chain([("applied-entries-skipped", "apply-in-order")]).filter_map(|(guard, rule)| {
+            let broken = broken_without(Rule::named(guard).expect(guard));
+            (!broken.iter().flatten().any(|name| *name == rule)).then_some((guard, broken))
+        });
+    // Without these guards, something else breaks in fewer steps. No name stands for a panic of the core.
+    let sooner = [
+        ("last-term-of-snapshot", vec!["up-to-date-log"]),
+        ("majority-elects", vec!["leader-can-crash"]),
+        ("config-at-append", vec!["majority-elects"]),
+        ("only-leader-appends", vec![]),
+        ("prev-entry-matches", vec!["honest-ack"]),
+    ];
+    assert_eq!(missed.collect::<Vec<_>>(), sooner.map(|(guard, broken)| (guard, Some(broken))));
+}
+
+/// Threads find the states in any order, so the count is the same only if each state has exactly one representative.
+#[test]
+fn a_row_has_the_same_states_on_any_number_of_threads() {
+    for with in [&[Extra::Queue][..], &[Extra::Changes]] {
+        let model = OneServer::new(Row { voters: 3, terms: 2, entries: 1, with }, None);
+        let counts = [1, 4].map(|threads| model.explorer().threads(threads).run().unwrap().progress.states);
+        assert_eq!(counts[0], counts[1], "{with:?}");
+    }
+}

@@ -1,0 +1,278 @@
+//! The Rust translation of the rules and the SMT-LIB translation mean the same.
+//!
+//! A *table* gives each word a random value. The generated Rust code and a real solver then say which rules hold. Most
+//! random tables would not get past the first condition of a rule, so the test walks from table to table, and keeps those
+//! in which one changed value flips a rule.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::io::Write as _;
+use std::process::{Command, Stdio};
+
+use raftlab_spec::RULES;
+use raftlab_spec::language::smt::{Encoding, Query};
+use raftlab_spec::language::{Body, Specification, Statement, Type, rust};
+use raftlab_spec::proof::RULES_PAGE;
+use raftlab_spec::rule::{Kind, Role, Words, evaluate};
+use rand_chacha::ChaCha8Rng;
+use rand_chacha::rand_core::{RngCore, SeedableRng};
+
+const STEPS: usize = 10_000;
+/// Each rule must be kept in at least this many steps, and broken in as many.
+const EACH_WAY_MIN: usize = 20;
+/// Number of values of each type without listed values. Numbers are below it, too.
+const SIZE: u64 = 3;
+
+/// The value of each word and constant, by its name in Rust. A function has one value for each list of arguments.
+#[derive(Clone)]
+struct Table(BTreeMap<String, Vec<u64>>);
+
+/// A value of the Rust code, which a table stores as a number.
+trait Value {
+    fn from_number(number: u64) -> Self;
+}
+
+impl Value for u64 {
+    fn from_number(number: u64) -> u64 {
+        number
+    }
+}
+
+impl Value for bool {
+    fn from_number(number: u64) -> bool {
+        number == 1
+    }
+}
+
+impl Value for Role {
+    fn from_number(number: u64) -> Role {
+        Role::ALL[usize::try_from(number).unwrap()]
+    }
+}
+
+impl Value for Kind {
+    fn from_number(number: u64) -> Kind {
+        Kind::ALL[usize::try_from(number).unwrap()]
+    }
+}
+
+macro_rules! words {
+    (functions: $($function:ident($($parameter:ident),*): $result:ty,)* ; sets: $($set:ident,)*) => {
+        $(fn $function(self, $($parameter: u64),*) -> $result {
+            Value::from_number(self.get(stringify!($function), &[$($parameter),*]))
+        })*
+        $(fn $set(self) -> impl Iterator<Item = u64> {
+            (0..SIZE).filter(|element| self.get(stringify!($set), &[*element]) == 1)
+        })*
+    };
+}
+
+impl Words for &Table {
+    type Server = u64;
+    type Entry = u64;
+    type Config = u64;
+    type Message = u64;
+    type Snapshot = u64;
+    type Bytes = u64;
+    type Read = u64;
+
+    words! {
+        functions:
+        nobody(): u64, me(): u64, voted_for(): u64, voted_for_after(): u64, term(): u64,
+        term_after(): u64, commit_index(): u64, commit_index_after(): u64, role(): Role,
+        role_after(): Role, crashes(): bool, log_after(i): u64, term_at(i): u64, term_at_after(i): u64,
+        last_index(): u64, last_index_after(): u64, unchanged(): u64, entry_term(e): u64,
+        match_index(n): u64, match_index_after(n): u64, saved_index(): u64, config(): u64,
+        config_after(): u64, config_at(i): u64, config_index(): u64, is_config(e): bool,
+        config_in(e): u64, adjacent(x, y): bool, input(): u64, kind_of(m): Kind, sender(m): u64,
+        receiver(m): u64, term_of(m): u64, prev_index(m): u64, prev_term(m): u64, end(m): u64,
+        leader_commit(m): u64, entry(m, i): u64, applied_entry(i): u64, snapshot(): u64,
+        snapshot_after(): u64, bytes(): u64, bytes_after(): u64, last_included_index(s): u64,
+        last_included_term(s): u64, length_of(s): u64, config_of(s): u64, snapshot_of(m): u64,
+        bytes_of(m): u64, chunk_start(m): u64, chunk_end(m): u64, taken_index(): u64,
+        taken_length(): u64, taken_bytes(): u64, stores_chunk(): bool, stored_chunk(): u64,
+        incoming_index(): u64, incoming_index_after(): u64, incoming_length(): u64,
+        incoming_length_after(): u64, is_whole(): bool, saved(): u64, saved_bytes(): u64,
+        restores(): bool, restored_bytes(): u64, round(): u64, round_after(): u64, round_of(m): u64,
+        read_index(r): u64, read_index_after(r): u64, answer_index(r): u64, has_lease(): bool,;
+        sets:
+        votes, votes_after, matched_after, sent, applied, confirmed, confirmed_after, in_round,
+        in_round_after, logged, logged_after, answered,
+    }
+
+    fn voters(self, config: u64) -> impl Iterator<Item = u64> {
+        // Configuration 0 has one voter, configuration 1 has two, and configuration 2 has all three.
+        0..=config
+    }
+}
+
+impl Table {
+    fn random(specification: &Specification, random: &mut ChaCha8Rng) -> Table {
+        let mut table = BTreeMap::new();
+        for word in tabulated(specification) {
+            let cells = word.parameters.iter().map(|_| SIZE).product();
+            let values = (0..cells).map(|_| random_value(specification, &word.result, random)).collect();
+            table.insert(rust::identifier(&word.name), values);
+        }
+        Table(table)
+    }
+
+    fn get(&self, word: &str, arguments: &[u64]) -> u64 {
+        let cell = arguments.iter().fold(0, |cell, argument| cell * SIZE + argument);
+        self.0[word][usize::try_from(cell).unwrap()]
+    }
+
+    /// Returns the assertion in SMT-LIB that each word has the value from this table.
+    fn assertion(&self, specification: &Specification) -> String {
+        let mut text = String::from("(assert (and");
+        for word in tabulated(specification) {
+            for (cell, value) in (0..).zip(&self.0[&rust::identifier(&word.name)]) {
+                let mut call = format!("|${}|", word.name);
+                if let [parameter] = &word.parameters[..] {
+                    call = format!("({call} {})", literal(specification, &parameter.ty, cell));
+                } else if let [first, second] = &word.parameters[..] {
+                    let first = literal(specification, &first.ty, cell / SIZE);
+                    call = format!("({call} {first} {})", literal(specification, &second.ty, cell % SIZE));
+                }
+                write!(text, " (= {call} {})", literal(specification, &word.result, *value)).unwrap();
+            }
+        }
+        text + "))\n"
+    }
+}
+
+/// Returns the words and constants that a table has. The solver chooses the majorities, and [`prelude`] defines them.
+fn tabulated(specification: &Specification) -> impl Iterator<Item = &Statement> {
+    let servers = Type::Declared("Servers".into());
+    specification.statements.iter().filter(move |word| {
+        let is_about_majorities =
+            word.result == servers || word.parameters.iter().any(|parameter| parameter.ty == servers);
+        matches!(word.body, Body::Free) && !is_about_majorities
+    })
+}
+
+fn random_value(specification: &Specification, ty: &Type, random: &mut ChaCha8Rng) -> u64 {
+    let count = match ty {
+        Type::Bool => 2,
+        Type::Declared(name) if !specification.types[name].is_empty() => {
+            specification.types[name].len() as u64
+        }
+        Type::Declared(_) | Type::Number => SIZE,
+    };
+    random.next_u64() % count
+}
+
+fn literal(specification: &Specification, ty: &Type, value: u64) -> String {
+    match ty {
+        Type::Bool => (value == 1).to_string(),
+        Type::Declared(name) if specification.types[name].is_empty() => format!("{name}{value}"),
+        Type::Declared(_) | Type::Number => value.to_string(),
+    }
+}
+
+/// Returns the declarations of the types, and real majorities.
+fn prelude(specification: &Specification) -> String {
+    let mut text = String::from("(define-sort Number () Int)\n(define-sort Servers () (_ BitVec 3))\n");
+    for (name, values) in specification.types.iter().filter(|(name, _)| *name != "Servers") {
+        if values.is_empty() {
+            writeln!(text, "(declare-datatypes (({name} 0)) ((({name}0) ({name}1) ({name}2))))").unwrap();
+        } else {
+            writeln!(text, "(define-sort {name} () Int)").unwrap();
+        }
+    }
+    text + "(define-fun |$member| ((n Server) (q Servers)) Bool
+              (distinct #b000 (bvand q (ite (= n Server0) #b001 (ite (= n Server1) #b010 #b100)))))
+            (define-fun |$isMajority| ((q Servers) (x Config)) Bool
+              (let ((a (|$member| Server0 q)) (b (|$member| Server1 q)) (c (|$member| Server2 q)))
+                (ite (= x Config0) a (ite (= x Config1) (and a b) (or (and a b) (and a c) (and b c))))))\n"
+}
+
+/// Returns tables, each with the results of the Rust code. Each differs from another one by a value that flips a rule.
+fn boundary_tables(specification: &Specification) -> Vec<(Table, Vec<bool>)> {
+    let mut random = ChaCha8Rng::seed_from_u64(1);
+    let words: Vec<&Statement> = tabulated(specification).collect();
+    let mut table = Table::random(specification, &mut random);
+    let mut results = evaluate(&table);
+
+    let mut flips = vec![0; RULES.len()];
+    let mut found = Vec::new();
+    while found.len() < STEPS {
+        let word = words[random.next_u32() as usize % words.len()];
+        let cells = table.0.get_mut(&rust::identifier(&word.name)).unwrap();
+        let cell = random.next_u32() as usize % cells.len();
+        cells[cell] = random_value(specification, &word.result, &mut random);
+        let earlier = std::mem::replace(&mut results, evaluate(&table));
+
+        // Rules that flip easily must not crowd out the others.
+        let share = 2 * STEPS / RULES.len();
+        if let Some(rule) =
+            (0..RULES.len()).find(|&rule| earlier[rule] != results[rule] && flips[rule] < share)
+        {
+            flips[rule] += 1;
+            found.push((table.clone(), results.clone()));
+        }
+    }
+    found
+}
+
+/// Returns the translation of all rules, and of the words.
+fn translated_rules(specification: &Specification) -> String {
+    let mut query = Query::new(specification, Encoding::Unbounded, &prelude(specification));
+    for statement in tabulated(specification).chain(specification.rules()) {
+        query.term(&statement.call());
+    }
+    query.into_text()
+}
+
+/// Returns two questions for the solver: can the kept rules all hold, and can any of the broken ones hold?
+fn questions(specification: &Specification, table: &Table, results: &[bool]) -> String {
+    let mut kept = String::new();
+    let mut broken = String::new();
+    for (rule, holds) in RULES.iter().zip(results) {
+        write!(if *holds { &mut kept } else { &mut broken }, " |${}|", rule.name).unwrap();
+    }
+
+    let values = table.assertion(specification);
+    let ask = |formula: String| format!("(push)(assert {formula})(check-sat)(pop)\n");
+    let can_all_hold = ask(format!("(and true{kept})"));
+    let can_any_hold = ask(format!("(or false{broken})"));
+    format!("(push)\n{values}{can_all_hold}{can_any_hold}(pop)\n")
+}
+
+#[test]
+fn the_tables_keep_and_break_each_rule() {
+    let tables = boundary_tables(&Specification::parse(&[RULES_PAGE]).unwrap());
+    for (position, rule) in RULES.iter().enumerate() {
+        let kept = tables.iter().filter(|(_, results)| results[position]).count();
+        assert!(kept.min(STEPS - kept) >= EACH_WAY_MIN, "`{}` is kept in {kept} of {STEPS} steps", rule.name);
+    }
+}
+
+#[test]
+#[ignore = "needs z3"]
+fn the_solver_agrees_with_the_rust_code() {
+    let specification = Specification::parse(&[RULES_PAGE]).unwrap();
+    let rules = translated_rules(&specification);
+    let tables = boundary_tables(&specification);
+
+    let mut solver =
+        Command::new("z3").arg("-in").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("z3 runs");
+    let mut input = solver.stdin.take().unwrap();
+    let output = std::thread::scope(|scope| {
+        scope.spawn(|| {
+            input.write_all(rules.as_bytes()).unwrap();
+            for (table, results) in &tables {
+                input.write_all(questions(&specification, table, results).as_bytes()).unwrap();
+            }
+            drop(input);
+        });
+        solver.wait_with_output().unwrap().stdout
+    });
+
+    let output = String::from_utf8(output).unwrap();
+    let answers: Vec<&str> = output.lines().collect();
+    for (answers, (table, results)) in answers.chunks(2).zip(&tables) {
+        assert_eq!(answers, ["sat", "unsat"], "{rules}{}", questions(&specification, table, results));
+    }
+    assert_eq!(answers.len(), 2 * STEPS);
+}

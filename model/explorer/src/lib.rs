@@ -10,8 +10,8 @@
 //!
 //! [`explore`] takes an [`ActorModel`](stateright::actor::ActorModel), and [`explore_model`] any other
 //! [`Model`](stateright::Model). An exploration visits every reachable state, breadth first and on all cores. States
-//! and verdicts are the same as with stateright's own search, except that `eventually` also finds cycles: see
-//! [`Explorer::fairness`]. The README compares the speed.
+//! and verdicts are the same as with stateright's own search, except where that would miss a violation: the report names
+//! each such [`Difference`], and each [`Assumption`] of its verdict. The README compares the speed.
 //!
 //! ```
 //! use raftlab_explorer::explore;
@@ -79,8 +79,7 @@
 //! - It limits the memory of the whole process only on Linux.
 //!   [`Report::peak_bytes`] covers tables, but not what actor states own on the heap, nor
 //!   cached results of properties. Each distinct actor state is stored only once.
-//! - It does not detect every change of the model when a checkpoint is resumed. A changed actor is noticed; a changed
-//!   boundary, property, fairness or [`System::is_dead`] is not. Checkpoints are protected against damage, not against forgery.
+//! - It protects checkpoints against damage and against a [changed model](Explorer::resume), but not against forgery.
 //!
 //! # Where to find things
 //!
@@ -116,6 +115,7 @@ pub use api::check::Vacuity;
 pub use api::error::{ACTORS_MAX, Error, PROPERTIES_MAX};
 pub use api::explorer::{Explorable, Explorer};
 pub use api::growth::Growth;
+pub use api::notes::{Assumption, Difference};
 pub use api::reductions::{Reductions, Terms};
 pub use api::report::{
     Claim, Coverage, Discovery, Distribution, Ending, Level, Limit, PANIC, Progress, Report, SharedLevel,

@@ -249,15 +249,20 @@ pub trait MissingMethod: Sized {
 
 impl<T> MissingMethod for T {}
 
-/// Order in which messages arrive. In every network, a message can also be delayed forever, which for safety
-/// is the same as losing it. Liveness properties assume that it arrives, unless the network is lossy.
+/// Faults of the network. Only the two lossy kinds lose messages. A verdict [says](crate::Assumption) which faults it
+/// does not cover.
+///
+/// For safety, an unordered network covers losses too, because a message can be delayed for as long as an execution
+/// lasts. Liveness properties assume that every message arrives, unless the network is lossy. A message that has arrived
+/// is used up, even if the node has ignored it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Network {
     /// Messages overtake each other.
     #[default]
     Unordered,
-    /// Messages overtake each other, and can arrive more than once.
+    /// Messages overtake each other, and can arrive more than once. Liveness cannot rely on that: only one delivery
+    /// must follow when a message was sent, however many equal ones were in flight.
     Duplicating,
     /// Messages from one node to another arrive in the order in which they were sent, as in a TCP connection.
     Ordered,
@@ -275,7 +280,8 @@ type OfInput<N> = Arc<dyn Fn(&<N as Node>::Input) -> bool + Send + Sync>;
 
 /// A cluster of nodes to explore: what can happen, how often, and what must hold.
 ///
-/// Messages can be lost, delayed and reordered, but not duplicated; see [`Nodes::network`]. Every possible input can
+/// By default, messages can be delayed and reordered, but neither lost nor duplicated. For `always` properties, that
+/// covers losses too; liveness properties need a lossy [`Network`] for it. Every possible input can
 /// happen at any time, so limit those that would go on forever, such as elections, with [`Nodes::limit`].
 pub struct Nodes<N: Node> {
     model: ActorModel<Replay<N>>,
@@ -322,7 +328,7 @@ impl<N: Node> Nodes<N> {
     }
 
     /// Limits the inputs for which `applies` returns true: in one execution, all nodes together get at most `max` of
-    /// them. If several limits apply to an input, only the first one counts.
+    /// them. If several limits apply to an input, only the first one counts. An input without an effect does not count.
     #[must_use]
     pub fn limit(mut self, max: u32, applies: impl Fn(&N::Input) -> bool + Send + Sync + 'static) -> Self {
         let applies: OfInput<N> = Arc::new(applies);

@@ -1,10 +1,11 @@
 //! Any [`Model`] of stateright as a state space.
 //!
-//! The search stores the fingerprint of each state, and the step that led to it. The state itself is kept only until it
+//! The search stores the fingerprint of each state, and the step that led to it. It needs the state itself only until it
 //! is expanded. After a checkpoint, or when the search continues on disk, it is computed again from its path. So states
-//! need not be serializable.
+//! need not be serializable. The module `kept` tests that equal fingerprints mean equal states.
 
 mod frontier;
+mod kept;
 mod report;
 
 use std::fmt::Debug;
@@ -16,6 +17,7 @@ use foldhash::quality::FixedState;
 use stateright::{Expectation, Model, Property};
 
 use self::frontier::Frontier;
+use self::kept::Kept;
 pub use self::report::{Plain, explore_model};
 use crate::api::error::Error;
 use crate::api::explorer::Fairness;
@@ -41,12 +43,12 @@ const AUDITED: u32 = 32;
 
 /// A [`Model`] that stateright can search and report on. Every such model implements this trait.
 pub trait PlainModel:
-    Model<State: Clone + Debug + Hash + Send + Sync, Action: Clone + Debug + PartialEq> + Sync
+    Model<State: Clone + Debug + Hash + PartialEq + Send + Sync, Action: Clone + Debug + PartialEq> + Sync
 {
 }
 
 impl<M> PlainModel for M where
-    M: Model<State: Clone + Debug + Hash + Send + Sync, Action: Clone + Debug + PartialEq> + Sync
+    M: Model<State: Clone + Debug + Hash + PartialEq + Send + Sync, Action: Clone + Debug + PartialEq> + Sync
 {
 }
 
@@ -63,6 +65,7 @@ struct PlainSpace<'a, M: Model> {
     representative: Option<Representative<M>>,
     hasher: FixedState,
     frontier: Frontier<M::State>,
+    kept: Kept<M::State>,
     error: OnceLock<Error>,
 }
 
@@ -99,6 +102,7 @@ impl<M: PlainModel> Space<2> for PlainSpace<'_, M> {
             kinds: &[],
             symmetry: 1,
             initial_states: self.initial.len(),
+            system_words: 2,
             needs_steps: true,
             parallel_min: 512,
         }
@@ -151,7 +155,7 @@ impl<M: PlainModel> Space<2> for PlainSpace<'_, M> {
     }
 
     fn bytes(&self) -> usize {
-        self.frontier.bytes()
+        self.frontier.bytes() + self.kept.bytes()
     }
 
     fn free_memory(&self) {
@@ -232,7 +236,13 @@ impl<M: PlainModel> PlainSpace<'_, M> {
             return NONE;
         }
         worker.tally.generated += 1;
-        let fingerprint = self.fingerprint(&state);
+        let representative = self.representative_of(&state);
+        let compared = representative.as_ref().unwrap_or(&state);
+        let fingerprint = self.hash(compared);
+        if let Err(error) = self.kept.compare(fingerprint, compared) {
+            level.fail(error);
+        }
+
         let Some(at) = level.reserve(&mut worker.cursor) else { return NONE };
         if let Some(known) = level.known.insert(fingerprint, 0, &words(fingerprint), at) {
             return known;
@@ -344,9 +354,17 @@ impl<M: PlainModel> PlainSpace<'_, M> {
 
     #[inline]
     fn fingerprint(&self, state: &M::State) -> u64 {
-        let representative =
-            self.representative.map(|of| watchdog::during(Call::Representative, || of(state)));
-        self.hasher.hash_one(representative.as_ref().unwrap_or(state)).max(1)
+        self.hash(self.representative_of(state).as_ref().unwrap_or(state))
+    }
+
+    #[inline]
+    fn representative_of(&self, state: &M::State) -> Option<M::State> {
+        self.representative.map(|of| watchdog::during(Call::Representative, || of(state)))
+    }
+
+    #[inline]
+    fn hash(&self, state: &M::State) -> u64 {
+        self.hasher.hash_one(state).max(1)
     }
 }
 

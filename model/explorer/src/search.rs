@@ -175,12 +175,32 @@ impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
     }
 
     /// Runs the search, and returns the report.
-    pub fn run(mut self) -> Result<Numbered, Error> {
+    pub fn run(self) -> Result<Numbered, Error> {
+        let Search { settings, space, start, .. } = self;
+        let is_unchecked = settings.resume.is_some() && !self.trusts_checkpoint();
+        let goals = self.facts.properties.goals;
+        let report = self.run_from(settings.resume.as_deref())?;
+
+        // The old states may be those of another model. A path to a violation of safety is replayed on this one. But
+        // that no state is left, or that a goal is never reached, depends on all old states.
+        let rests_on_old_states =
+            report.limit.is_none() || report.discoveries.iter().any(|found| goals >> found.property & 1 == 1);
+        if !is_unchecked || !rests_on_old_states {
+            return Ok(report);
+        }
+
+        space.free_memory();
+        let again = Search { start, ..Search::new(settings, space) };
+        Ok(Numbered { is_repeated: true, ..again.run_from(None)? })
+    }
+
+    /// Searches from the checkpoint in a directory, or from the initial states.
+    fn run_from(mut self, checkpoint: Option<&Path>) -> Result<Numbered, Error> {
         if let Some(Spill { directory, .. }) = &self.settings.spill {
             let files = Files::create(directory).map_err(|error| Error::spill(directory, &error))?;
             self.files = Some(files);
         }
-        let mut left = if let Some(directory) = &self.settings.resume {
+        let mut left = if let Some(directory) = checkpoint {
             self.load(directory)?
         } else {
             self.begin();
@@ -224,7 +244,8 @@ impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
     pub fn next_level(&mut self, has_states: bool) -> Option<Vec<Range<u32>>> {
         let properties = self.facts.properties;
         let is_violated = self.reported & (properties.always | 1 << properties.count) != 0;
-        let is_deep = self.settings.max_depth.is_some_and(|max| self.depth >= max);
+        let is_deep = self.settings.max_depth.is_some_and(|max| self.depth >= max)
+            || self.settings.enough_states.is_some_and(|enough| self.counts().0 >= enough);
         self.limit = self.limit.or((is_violated && !self.settings.keeps_going).then_some(Limit::Violation));
         self.limit = self.limit.or((has_states && is_deep).then_some(Limit::Depth));
         if self.limit.is_some() || !has_states {

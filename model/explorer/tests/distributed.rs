@@ -118,7 +118,7 @@ impl Job {
         let explorer =
             self.checkpoints.iter().fold(explorer, |explorer, to| explorer.checkpoint(to, Duration::ZERO));
         let resume = self.checkpoints.iter().filter(|_| self.resume);
-        let explorer = resume.fold(explorer, Explorer::resume);
+        let explorer = resume.fold(explorer, Explorer::resume).model_id(());
         let cluster = Cluster::new(self.process, self.hosts.clone()).split_at(self.split_at);
         let report = explorer.distributed(cluster.connect_timeout(Duration::from_secs(10))).run()?;
         let distribution = report.distribution.as_ref().expect("distribution statistics");

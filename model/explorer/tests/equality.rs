@@ -30,7 +30,7 @@ fn compare<'a>(
     name: &str,
     configure: impl Fn(Explorer<'a, TableModel>) -> Explorer<'a, TableModel>,
 ) -> Result<(), TestCaseError> {
-    let report = configure(explore(model).keep_going()).run();
+    let report = configure(explore(model).keep_going().take_ignored_deliveries(false)).run();
     let report = report.map_err(|error| TestCaseError::fail(error.to_string()))?;
     check(&report, expected, name)
 }
@@ -105,6 +105,7 @@ fn in_parts(
     loop {
         let at = |parts: u64| directory.join(parts.to_string());
         let explorer = explore(model).keep_going().threads(1 + usize::from(parts % 2 == 1)).mode(mode);
+        let explorer = explorer.take_ignored_deliveries(false).model_id(());
         let explorer = if parts == 0 { explorer } else { explorer.resume(at(parts - 1)) };
         let explorer = explorer.checkpoint(at(parts), Duration::from_secs(60)).max_states(part * (parts + 1));
         let report = explorer.run().map_err(|error| TestCaseError::fail(error.to_string()))?;

@@ -1,5 +1,6 @@
 //! Compares the verdicts on the state graph with a naive algorithm and with Spin.
 
+use std::cell::Cell;
 use std::collections::{BTreeSet, HashMap};
 use std::fmt::Write;
 use std::process::Command;
@@ -8,11 +9,15 @@ use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
 use raftlab_explorer::{Ending, Explorable, Plain, Report, explore, explore_model};
-use stateright::actor::ActorModelAction;
+use stateright::actor::{ActorModelAction, Envelope, Network};
 use stateright::{Expectation, Model, Property};
 
-use crate::support::complete::Complete;
-use crate::support::random_system::{TableModel, TableModelState, for_each_system};
+use crate::support::complete::CompleteState;
+use crate::support::random_system::{
+    History, NetworkKind, STATES_MAX, TableActor, TableModel, TableModelState, for_each_system,
+};
+use crate::support::set;
+use crate::support::step::TableAction;
 
 const NAMES: [&str; 3] = ["eventually", "reachable", "no deadlock"];
 
@@ -199,44 +204,112 @@ fn random_graphs_have_the_verdicts_of_spin() {
     assert!((5..55).contains(&violated));
 }
 
+/// A state of actors, and the messages of a duplicating network that have arrived since they were last sent.
+type Situation = (CompleteState<TableActor, History>, BTreeSet<Envelope<u8>>);
+
+/// The step of a graph for each state and action.
+type Steps = HashMap<(usize, TableAction), Step>;
+
+/// Returns the situation after an action. Unlike in stateright, a message that its receiver ignores is used up.
+fn after(model: &TableModel, (state, arrived): &Situation, action: &TableAction) -> Option<Situation> {
+    let state = &state.0;
+    let delivered = match *action {
+        ActorModelAction::Deliver { src, dst, msg } => Some(Envelope { src, dst, msg }),
+        _ => None,
+    };
+    let is_duplicating = matches!(state.network, Network::UnorderedDuplicating(..));
+    let mut arrived = arrived.clone();
+    arrived.extend(delivered.filter(|_| is_duplicating));
+
+    let Some(next) = model.next_state(state, action.clone()) else {
+        let ignored = delivered.filter(|envelope| !state.crashed[usize::from(envelope.dst)])?;
+        let used_up = model.next_state(state, ActorModelAction::Drop(ignored))?;
+        return Some((CompleteState(if is_duplicating { state.clone() } else { used_up }), arrived));
+    };
+
+    // The same step with an empty network shows what it sends.
+    if is_duplicating && !matches!(action, ActorModelAction::Drop(_)) {
+        let emptied = TableModelState { network: set(), ..state.clone() };
+        for sent in model.next_state(&emptied, action.clone())?.network.iter_deliverable() {
+            arrived.remove(&sent.to_cloned_msg());
+        }
+    }
+    Some((CompleteState(next), arrived))
+}
+
+/// Returns the default fairness class of an action.
+fn class_of(action: &TableAction, arrived: &BTreeSet<Envelope<u8>>) -> Option<String> {
+    match *action {
+        ActorModelAction::Drop(_) | ActorModelAction::Crash(_) => None,
+        ActorModelAction::Deliver { src, dst, msg } if arrived.contains(&Envelope { src, dst, msg }) => None,
+        ActorModelAction::SelectRandom { actor, ref key, .. } => Some(format!("{actor:?} {key}")),
+        _ => Some(format!("{action:?}")),
+    }
+}
+
+fn is_goal(_: &TableModel, state: &TableModelState) -> bool {
+    format!("{:?}", state.actor_states).bytes().map(usize::from).sum::<usize>() % 3 == 0
+}
+
+/// Returns the graph of a model, and its steps. `None` if the graph is too large.
+fn graph_of(model: &TableModel) -> Option<(Graph, Steps)> {
+    let is_within = |state: &TableModelState| Model::within_boundary(model, state);
+    let initial = model.init_states().into_iter().filter(is_within);
+    let mut situations: Vec<Situation> =
+        initial.map(|state| (CompleteState(state), BTreeSet::new())).collect();
+    let mut numbers: HashMap<_, _> = situations.iter().cloned().zip(0..).collect();
+    let mut graph = Graph { initial: vec![0], ..Graph::default() };
+    let mut classes = HashMap::new();
+    let mut steps = HashMap::new();
+
+    while let Some(situation) = situations.get(graph.steps.len()).cloned() {
+        let mut actions = Vec::new();
+        model.actions(&situation.0.0, &mut actions);
+        let mut moves = Vec::new();
+        for action in actions {
+            let Some(next) = after(model, &situation, &action).filter(|next| *next != situation) else {
+                continue;
+            };
+            if is_within(&next.0.0) && !numbers.contains_key(&next) {
+                numbers.insert(next.clone(), situations.len());
+                situations.push(next.clone());
+            }
+
+            let new_class = classes.len();
+            let class =
+                class_of(&action, &situation.1).map(|class| *classes.entry(class).or_insert(new_class));
+            let step = (numbers.get(&next).map_or(usize::MAX, |to| *to), class);
+            steps.insert((graph.steps.len(), action), step);
+            moves.push(step);
+        }
+        graph.steps.push(moves);
+        graph.goal.push(is_goal(model, &situation.0.0));
+        if situations.len() > STATES_MAX {
+            return None;
+        }
+    }
+    Some((graph, steps))
+}
+
 #[test]
 fn random_actors_have_the_verdicts_of_their_graph() {
-    fn is_goal(_: &TableModel, state: &TableModelState) -> bool {
-        format!("{:?}", state.actor_states).bytes().map(usize::from).sum::<usize>() % 3 == 0
-    }
+    let compared = Cell::new(0);
     for_each_system(60, |system| {
-        let model = Complete(system.model().property(Expectation::Eventually, NAMES[0], is_goal));
-        let mut states: Vec<_> =
-            model.init_states().into_iter().filter(|state| model.within_boundary(state)).collect();
-        let mut numbers: HashMap<_, _> = states.iter().cloned().zip(0..).collect();
-        let (mut graph, mut classes, mut steps) =
-            (Graph { initial: vec![0], ..Graph::default() }, HashMap::new(), HashMap::new());
-        while let Some(state) = states.get(graph.steps.len()).cloned() {
-            let moves = model.next_steps(&state).into_iter().filter(|(_, next)| *next != state);
-            let moves = moves.map(|(action, next)| {
-                let class = match &action {
-                    ActorModelAction::Drop(_) | ActorModelAction::Crash(_) => None,
-                    ActorModelAction::SelectRandom { actor, key, .. } => Some(format!("{actor:?} {key}")),
-                    other => Some(format!("{other:?}")),
-                };
-                if model.within_boundary(&next) && !numbers.contains_key(&next) {
-                    numbers.insert(next.clone(), states.len());
-                    states.push(next.clone());
-                }
-                let (to, new) = (numbers.get(&next).map_or(usize::MAX, |to| *to), classes.len());
-                let step = (to, class.map(|class| *classes.entry(class).or_insert(new)));
-                *steps.entry((graph.goal.len(), action)).or_insert(step)
-            });
-            graph.steps.push(moves.collect());
-            graph.goal.push(is_goal(&model.0, &state.0));
+        let model = system.model().property(Expectation::Eventually, NAMES[0], is_goal);
+        let Some((graph, steps)) = graph_of(&model) else { return Ok(()) };
+        compared.set(compared.get() + 1);
+
+        let explorer = explore(&model).keep_going().take_ignored_deliveries(false);
+        let report = explorer.always_reachable(NAMES[1], is_goal).no_deadlock(is_goal).run().unwrap();
+        let actual = verdicts(&report);
+        let expected = verdicts(&graph.explored());
+        prop_assert_eq!(actual[0], expected[0]);
+        // In a plain graph, duplicates lead out of traps and bookkeeping is movement. So actors can have more violations.
+        for property in [1, 2] {
+            let may_differ = system.network == NetworkKind::Set && actual[property].is_err();
+            prop_assert!(may_differ || actual[property] == expected[property], "{}", NAMES[property]);
         }
-        let report = explore(&model.0)
-            .keep_going()
-            .always_reachable(NAMES[1], is_goal)
-            .no_deadlock(is_goal)
-            .run()
-            .unwrap();
-        prop_assert_eq!(verdicts(&report), verdicts(&graph.explored()));
+
         if let Some(lasso) = report.discovery(NAMES[0]) {
             let mut path: Vec<Step> = Vec::new();
             for action in &lasso.path {
@@ -246,4 +319,5 @@ fn random_actors_have_the_verdicts_of_their_graph() {
         }
         Ok(())
     });
+    assert!(compared.get() >= 45, "only {} systems were small enough", compared.get());
 }

@@ -62,7 +62,7 @@ fn random_systems_have_the_same_results_as_plain_models() {
     for_each_system(30, |system| {
         let model = Complete(system.model());
         let (actors, plain) = (
-            explore(&model.0).keep_going().run().unwrap(),
+            explore(&model.0).keep_going().take_ignored_deliveries(false).run().unwrap(),
             explore_model(&model).keep_going().run().unwrap(),
         );
         assert_eq!((&plain.levels, plain.verdict()), (&actors.levels, actors.verdict()));

@@ -59,6 +59,7 @@ pub(super) fn node(args: &NodeArgs, context: &Context) -> Result<u8, Failure> {
         lines.extend(
             report.unchecked.iter().map(|name| format!("note    not checked, for lack of data: {name}")),
         );
+        lines.extend(report.assumptions.iter().map(|assumption| format!("assumes {assumption}")));
     }
     lines.push(format!("VERDICT {}  {why}\n", paint(verdict, &context.console)));
     if context.common.write_out != WriteOut::Json {

@@ -123,12 +123,23 @@ fn planned<'a>(model: &'a RaftModel, plan: &'a Plan) -> Explorer<'a, RaftModel> 
     let asked = plan.timeout.into_iter().fold(asked, Explorer::timeout);
     let bytes = plan.max_memory.map(|bytes| usize::try_from(bytes).unwrap_or(usize::MAX));
     let asked = bytes.into_iter().fold(asked, Explorer::max_memory);
+    let asked = asked.model_id(model_id(model.setup()));
     let asked = plan.checkpoint.iter().fold(asked, |asked, dir| asked.checkpoint(dir, CHECKPOINT_EVERY));
     let asked = plan.resume.iter().fold(asked, Explorer::resume);
     let asked = plan.spill.iter().fold(asked, |asked, dir| asked.spill(Spill::new(dir)));
     #[cfg(feature = "distributed")]
     let asked = plan.cluster.iter().cloned().fold(asked, Explorer::distributed);
     asked
+}
+
+/// Returns a text that differs between any two setups, and is the same in every run.
+fn model_id(setup: &Setup) -> String {
+    // The `Debug` text of properties and witnesses has the addresses of functions, so their names stand for them.
+    let focus = setup.focus.map(|property| property.name);
+    let liveness: Vec<_> = setup.liveness.iter().map(|property| property.name).collect();
+    let witnesses: Vec<_> = setup.witnesses.iter().map(|witness| witness.name).collect();
+    let rest = Setup { focus: None, liveness: Vec::new(), witnesses: Vec::new(), ..setup.clone() };
+    format!("{focus:?} {liveness:?} {witnesses:?} {rest:?}")
 }
 
 /// Returns whether the servers are interchangeable, and few enough for symmetry reduction. The servers of a running

@@ -5,6 +5,7 @@ use stateright::Expectation;
 
 use crate::api::error::{ACTORS_MAX, Error};
 use crate::api::explorer::{Explorable, Explorer};
+use crate::api::notes::Assumption;
 use crate::api::reductions::Reductions;
 use crate::api::report::{Claim, Discovery, Ending, Limit, Report};
 #[cfg(feature = "distributed")]
@@ -14,6 +15,7 @@ use crate::api::symmetric::Rewrites;
 use crate::api::symmetry::Permutation;
 use crate::api::system::{Action, Condition, Erased, Property, Reads, System};
 use crate::api::{growth, trace};
+use crate::compile::inbox::Ignored;
 use crate::compile::machine::Machine;
 use crate::compile::property::Properties;
 use crate::compile::typed::TypedModel;
@@ -54,7 +56,21 @@ impl<S: System> Explorable for S {
             drop(model);
             return Self::search(explorer);
         }
+
+        explorer.add_network_notes(&model, &mut report);
+        let needs_second_search = report.is_complete() && explorer.may_depend_on_ignored(&model);
+        drop(model);
+        if needs_second_search {
+            explorer.test_ignored_deliveries(&mut report)?;
+        }
+
         report.find_unchecked(explorer.system);
+        let has_fairness = explorer.fairness.is_some();
+        report.add_common_notes(if has_fairness {
+            Assumption::DeclaredFairness
+        } else {
+            Assumption::FairActors
+        });
         Ok(report)
     }
 
@@ -124,6 +140,9 @@ impl<S: System> Explorer<'_, S> {
         let mut model =
             TypedModel::<Erased<S>>::new(system, rewrites, properties, (group, reductions), settings.seed());
         model.fairness = self.fairness.as_deref();
+        if settings.takes_ignored == Some(true) {
+            model.tables.ignored = Ignored::Recorded;
+        }
         Ok(model)
     }
 

@@ -173,6 +173,7 @@ impl<S: Explorable> Report<S> {
         } else {
             lines.extend(self.unreached().map(|name| format!("not reached so far: {name}")));
         }
+        lines.extend(self.note_lines());
         lines.join("\n  ")
     }
 

@@ -19,7 +19,7 @@ pub enum Error {
     TooManyProperties(usize),
     /// The model has too many actors.
     #[error(
-        "the model has {0} actors, but `explore` supports {ACTORS_MAX}; `explore_model` has no limit, but can miss states as stateright does"
+        "the model has {0} actors, but `explore` supports {ACTORS_MAX}; `explore_model` has no limit, but checks only their safety"
     )]
     TooManyActors(usize),
     /// The settings rule out a property that needs the state graph.
@@ -37,15 +37,30 @@ pub enum Error {
     /// Two different actor states have the same hash.
     #[error(
         "two different actor states have the same hash. `Hash`, or for a `Node` the `Debug` text of its view, must \
-         cover everything that `PartialEq` compares. (To merge such states, as stateright does, call `explore_model`.)\n  {0}\n  {1}"
+         cover everything that `PartialEq` compares. (To merge such states, make `PartialEq` ignore the difference too.)\n  {0}\n  {1}"
     )]
     HashLoses(String, String),
+    /// Two different states of a plain model have the same hash.
+    #[error(
+        "two different states have the same hash, so one would be missed.\n  \
+         `Hash` must cover everything that `PartialEq` compares. That of stateright's\n  \
+         sets and maps omits their length: call `explore` for an `ActorModel`, and use\n  \
+         `BTreeSet` and `BTreeMap` in your own states. To merge states on purpose,\n  \
+         declare a `representative`.\n  {0}\n  {1}"
+    )]
+    StateHashLoses(String, String),
+    /// A liveness property of actors was given to [`explore_model`](crate::explore_model).
+    #[error(
+        "`explore_model` cannot decide `{0}` for actors:\n  it does not know which messages must arrive. \
+         Call `explore` instead."
+    )]
+    NeedsActors(&'static str),
     /// Two equal actor states have different hashes.
     #[error(
         "two equal actor states have different hashes. `Hash` must not cover more than `PartialEq` compares:\n  {0}"
     )]
     HashAdds(String),
-    /// Two different messages, timers, choices or storages have the same hash.
+    /// Two different messages, timers, choices, storages or histories have the same hash.
     #[error(
         "two different values have the same hash. `Hash` of a {0}, or for a `Node` its text, must cover everything \
          that `PartialEq` compares:\n  {1}\n  {2}"

@@ -14,7 +14,8 @@ use crate::api::report::{Claim, Discovery, Progress, Report};
 use crate::api::settings::{Mode, Settings, Spill};
 use crate::memory;
 use crate::panics::catch;
-use crate::search::liveness::class_number;
+use crate::search::liveness::{Classes, UNFAIR};
+use crate::store::hash::{Domain, content_hash};
 
 /// Memory limit where the free memory is unknown, in bytes.
 const MEMORY_DEFAULT: u64 = 4 << 30;
@@ -89,17 +90,23 @@ impl<'a, S: Explorable> Explorer<'a, S> {
     ///   `.fairness(|action| Some(action.clone()))` makes each action fair.
     /// - For actors, each message, timer, pending random choice and restart is a class by default. Losses and crashes
     ///   have none.
+    /// - Whatever its class, a duplicate need never arrive: only a message that was sent since it last arrived.
     #[must_use]
-    pub fn fairness<C: Hash>(mut self, class: impl Fn(&S::Action) -> Option<C> + Sync + 'a) -> Self {
-        self.fairness = Some(Box::new(move |action| class_number(class(action))));
+    pub fn fairness<C>(mut self, class: impl Fn(&S::Action) -> Option<C> + Sync + 'a) -> Self
+    where
+        C: Hash + PartialEq + Send + Sync + 'a,
+    {
+        let classes = Classes::new();
+        let number = move |action: &S::Action| class(action).map_or(UNFAIR, |class| classes.number(class));
+        self.fairness = Some(Box::new(number));
         self
     }
 
     /// Adds the property "no deadlock": `is_finished` holds in every state in which no [fair](Explorer::fairness) action
     /// is possible. For a system that must never stop, pass `|_, _| false`.
     ///
-    /// stateright's duplicating network remembers the last message. So two messages that are answered again and again
-    /// count as movement: [`Explorer::always_reachable`] sees through that.
+    /// Actors are also stuck if their fair actions change only bookkeeping, such as the history or the network's last
+    /// message, and will never change an actor or the messages in flight.
     #[must_use]
     pub fn no_deadlock(mut self, is_finished: S::Condition) -> Self {
         self.goals.push(("no deadlock", Claim::NoDeadlock, is_finished));
@@ -107,7 +114,8 @@ impl<'a, S: Explorable> Explorer<'a, S> {
     }
 
     /// Adds the property that from every state, the condition can still be reached (`AG EF` in CTL). Unlike
-    /// `eventually`, it is not violated by endless bad luck, such as the loss of every message.
+    /// `eventually`, it is not violated by endless bad luck, such as the loss of every message. A duplicate need never
+    /// arrive, so a path that depends on one does not count.
     #[must_use]
     pub fn always_reachable(mut self, name: &'static str, condition: S::Condition) -> Self {
         self.goals.push((name, Claim::AlwaysReachable, condition));
@@ -209,11 +217,25 @@ impl<'a, S: Explorable> Explorer<'a, S> {
         self
     }
 
-    /// Continues from the checkpoint in `directory`. The model must be the one that the checkpoint was made of: a
-    /// changed boundary, property or fairness is not noticed, and the old states are not checked again.
+    /// Continues from the checkpoint in `directory`.
+    ///
+    /// The explorer cannot see whether a boundary, a property or other code of the model has changed since then. So a
+    /// resumed search can find violations, but proves nothing: if it visits all remaining states, it is repeated from the
+    /// start. To avoid that, give both searches a [`model_id`](Explorer::model_id).
     #[must_use]
     pub fn resume(mut self, directory: impl Into<PathBuf>) -> Self {
         self.settings.resume = Some(directory.into());
+        self
+    }
+
+    /// Identifies the model in checkpoints, so that a [resumed](Explorer::resume) search need not be repeated.
+    ///
+    /// `id` must cover every value that the model gets at run time, such as its bounds. The explorer adds the hash of the
+    /// running program, which covers the code. It refuses a checkpoint in which either differs. A search with liveness
+    /// properties is repeated in any case.
+    #[must_use]
+    pub fn model_id(mut self, id: impl Hash) -> Self {
+        self.settings.model_id = Some(content_hash(Domain::Summary, &id));
         self
     }
 
@@ -277,6 +299,9 @@ impl Settings<'_> {
         let is_exact = self.mode == Mode::Exact;
         if self.cluster.is_some() && is_exact {
             return Err(Error::Cluster("requires `Mode::Fingerprints`".into()));
+        }
+        if self.cluster.is_some() && self.resume.is_some() && self.model_id.is_none() {
+            return Err(Error::Cluster("set a `model_id`, both to write checkpoints and to resume".into()));
         }
         let Some(spill) = &self.spill else { return Ok(()) };
         let refused = |why: &str| Err(Error::Spill(spill.directory.display().to_string(), why.into()));

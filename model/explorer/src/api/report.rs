@@ -7,6 +7,7 @@ use stateright::Expectation;
 
 use crate::api::explorer::Explorable;
 use crate::api::growth::Growth;
+use crate::api::notes::{Assumption, Difference};
 use crate::api::reductions::Reductions;
 use crate::api::system::{Reads, System};
 
@@ -242,6 +243,12 @@ pub struct Report<S: Explorable> {
     /// Liveness properties that are neither violated nor proved, because a bound or a limit cut off paths before they
     /// reached the condition. Each has the number of these paths. Paths that end in the same state count as one.
     pub cut_off: Vec<(&'static str, usize)>,
+    /// Assumptions on which the verdict rests, unless a property is violated.
+    pub assumptions: Vec<Assumption>,
+    /// Deliberate differences from stateright that apply to this exploration.
+    pub differences: Vec<Difference>,
+    /// True if a [resumed](crate::Explorer::resume) search was repeated from the start.
+    pub is_repeated: bool,
     /// Fields that kept growing, if the exploration ran out of time, memory or states, or was interrupted.
     pub growing: Vec<Growth>,
     /// Counts for each level.

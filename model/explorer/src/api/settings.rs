@@ -27,6 +27,8 @@ pub(crate) struct Settings<'a> {
     pub keeps_going: bool,
     pub max_states: Option<u64>,
     pub max_depth: Option<u32>,
+    /// Number of states after which no further level begins. Unlike with `max_states`, the result is reproducible.
+    pub enough_states: Option<u64>,
     pub max_memory: Option<usize>,
     /// Limit of the whole process, in bytes. Unlike `max_memory`, it covers what states own on the heap.
     pub max_resident: Option<u64>,
@@ -34,6 +36,8 @@ pub(crate) struct Settings<'a> {
     pub interrupt: Option<&'a AtomicBool>,
     pub checkpoint: Option<(PathBuf, Duration)>,
     pub resume: Option<PathBuf>,
+    /// Hash of the [`model_id`](crate::Explorer::model_id), if there is one.
+    pub model_id: Option<u128>,
     pub spill: Option<Spill>,
     pub cluster: Option<Cluster>,
     pub on_progress: Option<ProgressCallback<'a>>,
@@ -42,6 +46,8 @@ pub(crate) struct Settings<'a> {
     /// True while the terminal shows a line of progress.
     pub has_line: AtomicBool,
     pub is_safety_only: bool,
+    /// Argument of [`take_ignored_deliveries`](crate::Explorer::take_ignored_deliveries), if it was called.
+    pub takes_ignored: Option<bool>,
     /// Number of random walks and their seed, if they replace the search.
     pub walks: Option<(u64, u64)>,
     pub watchdog: Watchdog,
@@ -85,8 +91,7 @@ impl Settings<'_> {
     }
 }
 
-/// Method to decide whether two states are equal. Plain models always use fingerprints. For actors, liveness properties
-/// imply `Exact`.
+/// Method to decide whether two states are equal. For actors, liveness properties imply `Exact`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Mode {
@@ -94,11 +99,14 @@ pub enum Mode {
     ///
     /// With symmetry, it compares at least 108 bits for each set of symmetric states. Losing a state is then possible,
     /// but extremely unlikely: see [`Report::missed_states_expected`](crate::Report::missed_states_expected).
+    ///
+    /// The states of a plain model are all compared while their copies fit into an eighth of the memory limit. After
+    /// that, a sample is compared, and the verdict says so.
     #[default]
     Exact,
     /// Compares 64-bit fingerprints. This takes less memory, but two different states may collide.
     /// [`Report::missed_states_expected`](crate::Report::missed_states_expected) estimates how many states were lost
-    /// that way.
+    /// that way. Of a plain model, the first 8 MiB of states and a sample of the others are still compared.
     Fingerprints {
         /// Seed of the fingerprints. Runs with different seeds miss different states.
         seed: u64,

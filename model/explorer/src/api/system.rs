@@ -35,7 +35,7 @@ pub(crate) type Erased<'a, S> = dyn System<Actor = <S as System>::Actor, Config 
 /// A system of actors that can be explored.
 ///
 /// Every [`ActorModel`] implements this trait. Explored that way, it has the same states and the same verdicts as in
-/// stateright.
+/// stateright, apart from the [differences](crate::Difference) that the report names.
 ///
 /// To explore faster, wrap the model in a type of your own and override some of the methods below. They are
 /// independent of each other: declare what your properties read, bound how often something may happen, name messages
@@ -55,7 +55,7 @@ pub trait System: Sync {
     /// Configuration type of the model.
     type Config: Sync;
     /// History type of the model.
-    type History: Clone + Debug + Hash + Send + Sync;
+    type History: Clone + Debug + Hash + PartialEq + Send + Sync;
 
     /// Returns the stateright model.
     fn model(&self) -> &ActorModel<Self::Actor, Self::Config, Self::History>;
@@ -276,7 +276,7 @@ where
             Random: Send + Sync,
         > + Sync,
     C: Sync,
-    H: Clone + Debug + Hash + Send + Sync,
+    H: Clone + Debug + Hash + PartialEq + Send + Sync,
 {
     type Actor = A;
     type Config = C;

@@ -3,10 +3,11 @@
 use stateright::actor::ActorModelAction;
 
 use crate::api::system::{Action, System};
+use crate::compile::local::Event;
 use crate::compile::machine::Machine;
 use crate::compile::typed::TypedModel;
 use crate::search::candidate::StepId;
-use crate::search::liveness::UNFAIR;
+use crate::search::liveness::{DUPLICATE, UNFAIR};
 
 impl<S: System + ?Sized> TypedModel<'_, S> {
     /// Returns the stateright action of the step `via` from `state`.
@@ -38,7 +39,13 @@ impl Machine<'_> {
         if via.actor() == self.actors {
             return UNFAIR;
         }
-        self.reaction(self.row(state[via.actor()]).steps[via.step()].reaction()).class
+
+        let reaction = self.reaction(self.row(state[via.actor()]).steps[via.step()].reaction());
+        let arrived = &self.globals.get(state[self.actors]).arrived;
+        match reaction.event {
+            Event::Deliver(message) if arrived.contains(&message) => reaction.class | DUPLICATE,
+            _ => reaction.class,
+        }
     }
 
     /// Returns every step from `state`, with the next state.

@@ -21,6 +21,18 @@ pub(crate) enum NetworkKind {
     Queues,
 }
 
+/// Treatment of a message that its receiver ignores, in an unordered network. An ordered one always delivers it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Ignored {
+    /// The delivery is no step, and the message stays in flight, as in stateright.
+    Skipped,
+    /// The delivery uses up the message. Otherwise fairness would deliver it again when it is no longer ignored, which no
+    /// network does. As in stateright, neither the history nor the network's last message records it.
+    Consumed,
+    /// The delivery is a step like any other.
+    Recorded,
+}
+
 impl NetworkKind {
     pub fn of<M: Eq + Hash>(network: &Network<M>) -> NetworkKind {
         match network {

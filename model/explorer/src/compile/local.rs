@@ -222,7 +222,9 @@ impl<S: System + ?Sized> Local<S> {
             match command {
                 Command::Send(dst, msg) => sent.push(Envelope { src: self.id(), dst, msg }),
                 Command::SetTimer(timer, _) => {
-                    if let Err(place) = self.timers.binary_search(&timer) {
+                    // `Ord` may not tell all timers apart: the inputs of a node are ordered by their texts.
+                    if !self.timers.contains(&timer) {
+                        let place = self.timers.partition_point(|other| *other <= timer);
                         self.timers.insert(place, timer);
                     }
                 }

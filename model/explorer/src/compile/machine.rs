@@ -17,7 +17,7 @@ mod row;
 use std::hash::BuildHasherDefault;
 use std::ops::Deref;
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 
 use dashmap::DashMap;
 use stateright::actor::{Id, LossyNetwork};
@@ -31,7 +31,7 @@ use crate::api::reductions::Reductions;
 use crate::api::symmetry::Permutation;
 use crate::api::system::System;
 use crate::compile::global::{Effect, Global};
-use crate::compile::inbox::NetworkKind;
+use crate::compile::inbox::{Ignored, NetworkKind};
 use crate::compile::local::{Event, KnownEnvelope, KnownLocal};
 use crate::compile::property::PropertyList;
 use crate::store::chunks::Chunks;
@@ -143,6 +143,11 @@ pub(crate) struct Tables {
     pub has_boundary: bool,
     pub records_history: bool,
     pub remembers_last_message: bool,
+    /// True if states record which messages have [arrived](Global::arrived).
+    pub records_arrivals: bool,
+    pub ignored: Ignored,
+    /// True if an actor has ignored a message in an unordered network.
+    pub has_ignored: AtomicBool,
     pub locals: Interner<KnownLocal>,
     pub envelopes: Interner<KnownEnvelope>,
     pub bundles: Interner<Box<[u32]>>,
@@ -194,6 +199,7 @@ impl Tables {
         let network = NetworkKind::of(&model.init_network);
         // There are two fingerprints for each permutation. The second one tells states apart whose first ones collide.
         let stride = 2 * group.len();
+        let needs_graph = properties.goals != 0;
         let tables = Tables {
             properties,
             kinds: system.kinds(),
@@ -208,6 +214,9 @@ impl Tables {
             has_boundary: system.has_boundary(),
             records_history: system.records_history(),
             remembers_last_message: system.remembers_last_message(),
+            records_arrivals: needs_graph && network == NetworkKind::Set,
+            ignored: if needs_graph { Ignored::Consumed } else { Ignored::Skipped },
+            has_ignored: AtomicBool::new(false),
             locals: Interner::new(),
             envelopes: Interner::new(),
             bundles: Interner::new(),

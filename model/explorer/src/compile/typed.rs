@@ -15,6 +15,7 @@ use std::sync::{Arc, OnceLock};
 use stateright::actor::{ActorModelAction, Envelope, Id, Network};
 
 use self::state_builder::StateBuilder;
+use crate::api::error::Error;
 use crate::api::explorer::Fairness;
 use crate::api::reductions::Reductions;
 use crate::api::symmetric::Rewrites;
@@ -26,13 +27,21 @@ use crate::compile::local::{Event, KnownEnvelope, KnownLocal, Local, Origin, Tra
 use crate::compile::machine::{Code, Machine, NOT_AFFORDABLE, Reaction, ReactionResult, Tables, WholeStates};
 use crate::compile::property::Properties;
 use crate::compile::sort::sort_short;
-use crate::search::liveness::{UNFAIR, class_number};
+use crate::search::liveness::{Classes, UNFAIR};
 use crate::store::chunks::Chunks;
 use crate::store::hash::{Domain, content_hash};
 use crate::store::lanes::Lanes;
 
 /// Values by number. Each is set before its number is known to other threads.
 type Values<T> = Chunks<OnceLock<T>>;
+
+/// A class of the default fairness of actors.
+#[derive(PartialEq, Hash)]
+enum DefaultClass<A> {
+    /// All alternatives of the random choice with this actor and key.
+    Choice(Id, String),
+    Action(A),
+}
 
 /// A model that is being explored: its tables, and the values behind the numbers in them.
 pub(crate) struct TypedModel<'a, S: System + ?Sized> {
@@ -44,6 +53,7 @@ pub(crate) struct TypedModel<'a, S: System + ?Sized> {
     pub guide: Option<Vec<Action<S>>>,
     /// The declared fairness. `None` for the default.
     pub fairness: Option<&'a Fairness<'a, Action<S>>>,
+    classes: Classes<DefaultClass<Action<S>>>,
     budgets: Vec<u32>,
     locals: Values<Local<S>>,
     envelopes: Values<Envelope<Msg<S>>>,
@@ -62,6 +72,7 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
             tables: Tables::new(system, properties.facts.clone(), reductions, seed),
             guide: None,
             fairness: None,
+            classes: Classes::new(),
             budgets: system.budgets(),
             system,
             rewrites,
@@ -102,10 +113,11 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
     pub fn local_number(&self, local: Local<S>, origin: Origin) -> u32 {
         let key = local.key();
         let mut unused = Some(local);
+        let mut renamed = Vec::new();
         let make = |number| {
             let local = unused.take().expect("made once");
-            let permute = |by: &Permutation| self.permuted(&local, by).key();
-            let keys = std::iter::once(key).chain(self.tables.group[1..].iter().map(permute)).collect();
+            renamed.extend(self.tables.group[1..].iter().map(|by| self.permuted(&local, by)));
+            let keys = std::iter::once(key).chain(renamed.iter().map(Local::key)).collect();
             let known = KnownLocal {
                 actor: local.actor,
                 crashed: local.crashed,
@@ -124,6 +136,13 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
         };
         let number = self.tables.locals.intern_at(key, make).0;
         self.check_hash(number, unused.as_ref());
+
+        // Symmetry merges states by the hashes of their renamed parts, so these must not collide either.
+        for (local, &key) in renamed.iter().zip(&self.tables.locals.get(number).keys[1..]) {
+            if let Some(known) = self.tables.locals.find(key) {
+                self.check_hash(known, Some(local));
+            }
+        }
         number
     }
 
@@ -131,11 +150,12 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
     pub fn envelope_number(&self, envelope: Envelope<Msg<S>>, origin: Origin) -> u32 {
         let key = content_hash(Domain::Envelope, &envelope);
         let mut unused = Some(envelope);
+        let mut renamed = Vec::new();
         let make = |number| {
             let envelope = unused.take().expect("made once");
-            let permute =
-                |by: &Permutation| content_hash(Domain::Envelope, &self.permuted_envelope(&envelope, by));
-            let keys = std::iter::once(key).chain(self.tables.group[1..].iter().map(permute)).collect();
+            renamed.extend(self.tables.group[1..].iter().map(|by| self.permuted_envelope(&envelope, by)));
+            let renamed_keys = renamed.iter().map(|envelope| content_hash(Domain::Envelope, envelope));
+            let keys = std::iter::once(key).chain(renamed_keys).collect();
             let receiver = actor_index(envelope.dst, self.tables.actors);
             let known = KnownEnvelope {
                 keys,
@@ -151,6 +171,12 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
         };
         let number = self.tables.envelopes.intern_at(key, make).0;
         self.check_message_hash(number, unused.as_ref());
+
+        for (envelope, &key) in renamed.iter().zip(&self.tables.envelopes.get(number).keys[1..]) {
+            if let Some(known) = self.tables.envelopes.find(key) {
+                self.check_message_hash(known, Some(envelope));
+            }
+        }
         number
     }
 
@@ -203,16 +229,51 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
             let last =
                 global.last.map_or(0, |at| content_hash(Domain::Last, &tables.envelopes.get(at).keys[by]));
             let undeliverable = content_hash(Domain::Nobody, &tables.inbox_key(&global.undeliverable, by));
-            of_history.wrapping_add(last).wrapping_add(undeliverable).wrapping_add(of_spent)
+            let arrived = match global.arrived[..] {
+                [] => 0,
+                _ => content_hash(Domain::Arrived, &tables.inbox_key(&global.arrived, by)),
+            };
+            [of_history, last, arrived, undeliverable, of_spent].into_iter().fold(0, u128::wrapping_add)
         };
         let keys: Vec<u128> = (0..tables.group.len()).map(key).collect();
         let findings = self.properties.of_history(&history);
+        let mut unused = Some(history);
         let make = |number| {
             tables.set_fingerprints(tables.global_fingerprints.make_all(number), |by| keys[by]);
-            let _ = self.histories.make(number).set(history);
+            let _ = self.histories.make(number).set(unused.take().expect("made once"));
             Global { findings, sequence: tables.next_sequence(), ..global }
         };
-        tables.globals.intern_at(keys[0], make).0
+        let number = tables.globals.intern_at(keys[0], make).0;
+
+        if let Some(history) = unused {
+            self.check_history_hash(number, &history);
+        } else if tables.records_history {
+            for (by, &key) in tables.group.iter().zip(&keys).skip(1) {
+                if let Some(known) = tables.globals.find(key) {
+                    self.check_history_hash(known, &self.permuted_history(self.history(number), by));
+                }
+            }
+        }
+        number
+    }
+
+    /// Tests that `same` equals the history of the global state `number`, which has the same hash.
+    fn check_history_hash(&self, number: u32, same: &S::History) {
+        let known = self.history(number);
+        if known != same {
+            self.tables.record_error(Error::PartHashLoses(
+                "history",
+                format!("{known:?}"),
+                format!("{same:?}"),
+            ));
+        }
+    }
+
+    /// Returns whether at least two actors ever have a timer or a pending random choice.
+    pub fn has_several_timer_owners(&self) -> bool {
+        let locals = (0..self.tables.locals.len()).map(|number| self.local(number));
+        let mut owners = locals.filter(|local| !local.timers.is_empty() || !local.choices.is_empty());
+        owners.next().is_some_and(|first| owners.any(|other| other.actor != first.actor))
     }
 
     /// Returns the history after `effect`. Like stateright, it records the received message first, then the sent
@@ -250,9 +311,9 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
             (Some(class), _) => class(action),
             _ if self.system.is_fault(action) => UNFAIR,
             (_, ActorModelAction::SelectRandom { actor, key, .. }) => {
-                class_number(Some(("choice", actor, key)))
+                self.classes.number(DefaultClass::Choice(*actor, key.clone()))
             }
-            _ => class_number(Some(action)),
+            _ => self.classes.number(DefaultClass::Action(action.clone())),
         }
     }
 
@@ -339,7 +400,7 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
         let names = (&tables.properties.claims, tables.kinds, self.fairness.is_some());
         // This fingerprint depends on the seed. Fingerprints with different seeds cannot be compared.
         let fingerprint = tables.global_fingerprint(initial[tables.actors]);
-        let network = (tables.network as u8, tables.lossy, tables.remembers_last_message);
+        let network = (tables.network as u8, tables.lossy, tables.remembers_last_message, tables.ignored);
         let extent = (tables.has_boundary, system.removes_dead(), tables.records_history, tables.reductions);
         let group: Vec<_> = tables.group.iter().map(Permutation::places).collect();
         let faults = (tables.max_crashes, &self.budgets);
@@ -373,7 +434,12 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
         self.audit(number, event, &answer);
         match answer {
             Err(panic) => reaction.result = ReactionResult::Panic(panic),
-            Ok(None) => {}
+            Ok(None) => {
+                // A crashed actor ignores nothing: its messages wait.
+                if let (Event::Deliver(envelope), false) = (event, local.crashed) {
+                    tables.ignore(&mut reaction, number, envelope);
+                }
+            }
             Ok(Some(transition)) => {
                 let (id, before) = (Id::from(local.actor), &local.state);
                 let news = self.system.observation(before, &transition.0.state);
@@ -435,6 +501,7 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
         let next = Global {
             spent,
             last: effect.last.or(old.last),
+            arrived: old.arrived_after(effect),
             undeliverable: undeliverable.into(),
             origin: Some((global, number)),
             ..Global::default()

@@ -38,6 +38,16 @@ impl Hasher for Length {
     }
 }
 
+/// Returns an estimate of what a value owns on the heap, in bytes.
+pub(super) fn heap_bytes<T: Hash>(value: &T) -> usize {
+    let mut heap = Length(0);
+    if std::mem::needs_drop::<T>() {
+        value.hash(&mut heap);
+    }
+    // Allocations have headers and unused capacity.
+    2 * heap.0
+}
+
 impl<T: Hash> Frontier<T> {
     pub fn new() -> Frontier<T> {
         Frontier { blocks: Chunks::new(), last_block: AtomicU32::new(0), bytes: AtomicUsize::new(0) }
@@ -46,12 +56,7 @@ impl<T: Hash> Frontier<T> {
     pub fn put(&self, at: u32, state: T) {
         let mut block = self.blocks.make(at / BLOCK).lock();
         let block = block.get_or_insert_with(|| {
-            let mut heap = Length(0);
-            if std::mem::needs_drop::<T>() {
-                state.hash(&mut heap);
-            }
-            // Allocations have headers and unused capacity.
-            let bytes = BLOCK as usize * (size_of::<Option<T>>() + 2 * heap.0);
+            let bytes = BLOCK as usize * (size_of::<Option<T>>() + heap_bytes(&state));
             self.bytes.fetch_add(bytes, Ordering::Relaxed);
             self.last_block.fetch_max(at / BLOCK, Ordering::Relaxed);
             Block { states: (0..BLOCK).map(|_| None).collect(), count: 0, bytes }

@@ -7,10 +7,11 @@ use foldhash::quality::FixedState;
 use raftlab_viewer::stream::{Event, Stream};
 use stateright::{Expectation, Property};
 
-use super::{Frontier, PlainModel, PlainSpace, Representative, words};
+use super::{Frontier, Kept, PlainModel, PlainSpace, Representative, words};
 use crate::api::error::Error;
 use crate::api::explorer::{Explorable, Explorer};
 use crate::api::growth;
+use crate::api::notes::{Assumption, applicable};
 use crate::api::report::{Claim, Discovery, Report};
 use crate::api::system::show;
 use crate::compile::property::PropertyList;
@@ -26,10 +27,11 @@ const PROPERTIES_MAX: usize = 63;
 pub struct Plain<M>(PhantomData<M>);
 
 /// Configures an exploration of any [`stateright::Model`] on all cores. [`Explorer::run`] starts it. For an
-/// `ActorModel`, [`explore`](crate::explore) is faster, knows what is fair, and does not miss the states that
+/// `ActorModel`, [`explore`](crate::explore) is faster, checks liveness, and tells apart the states that
 /// stateright's incomplete hash of actors merges.
 ///
-/// As in stateright, states are equal if their 64-bit hashes are: see [`Report::missed_states_expected`].
+/// As in stateright, states are identified by 64-bit hashes. Unlike there, two different states with the same hash end
+/// the exploration with [`Error::StateHashLoses`]. [`Mode`](crate::Mode) says how many states are compared.
 pub fn explore_model<M: PlainModel>(model: &M) -> Explorer<'_, Plain<M>> {
     Explorer::new(model)
 }
@@ -62,6 +64,11 @@ impl<M: PlainModel> Explorable for Plain<M> {
         properties
             .retain(|property| !settings.is_safety_only || property.expectation != Expectation::Eventually);
         let list = PropertyList::new(explorer.claims(), PROPERTIES_MAX)?;
+        let needs_graph = list.claims.iter().find(|(_, claim)| claim.needs_graph());
+        if let Some((name, _)) = needs_graph.filter(|_| has_actors::<M>()) {
+            return Err(Error::NeedsActors(name));
+        }
+
         let space = PlainSpace {
             model,
             initial: model.init_states(),
@@ -71,10 +78,11 @@ impl<M: PlainModel> Explorable for Plain<M> {
             list,
             hasher: FixedState::with_seed(settings.seed()),
             frontier: Frontier::new(),
+            kept: Kept::new(settings),
             error: OnceLock::new(),
         };
         if settings.walks.is_some() {
-            return Ok(walk::run(&space, &space.list, settings));
+            return Ok(space.with_notes(walk::run(&space, &space.list, settings)));
         }
         let mut numbered = Search::new(settings, &space).run()?;
         let mut discoveries = Vec::new();
@@ -93,7 +101,7 @@ impl<M: PlainModel> Explorable for Plain<M> {
         numbered.growing = growth::find(&numbered.deepest, |hops, each| {
             space.follow(hops, |at, state| each(at, "state", state)).map(drop)
         })?;
-        Ok(numbered.report(&space.list, discoveries))
+        Ok(space.with_notes(numbered.report(&space.list, discoveries)))
     }
 
     fn action_text(model: &M, action: &M::Action) -> String {
@@ -117,7 +125,27 @@ impl<M: PlainModel> Explorable for Plain<M> {
     }
 }
 
+/// Returns whether a model is an `ActorModel`, or wraps one.
+fn has_actors<M: PlainModel>() -> bool {
+    std::any::type_name::<M::Action>().contains("::ActorModelAction<")
+}
+
 impl<M: PlainModel> PlainSpace<'_, M> {
+    /// Returns the report with its assumptions, and its differences from stateright.
+    fn with_notes(&self, mut report: Report<Plain<M>>) -> Report<Plain<M>> {
+        // A checkpoint has no copies of states.
+        let is_resumed = report.assumptions.contains(&Assumption::SameModel);
+        report.assumptions.extend(applicable([
+            (Assumption::EqualHashes, is_resumed || !self.kept.has_all()),
+            (Assumption::Representatives, self.representative.is_some()),
+            (Assumption::ActorsAsPlain, has_actors::<M>()),
+        ]));
+
+        let has_fairness = self.fairness.is_some();
+        report.add_common_notes(if has_fairness { Assumption::DeclaredFairness } else { Assumption::NoStop });
+        report
+    }
+
     /// Returns the index of a path's initial state, and its actions. Calls `each` with each position and state on it.
     fn follow(
         &self,

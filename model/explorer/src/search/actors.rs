@@ -99,6 +99,7 @@ impl<'m, const W: usize> Space<W> for Machine<'m> {
             kinds: self.kinds,
             symmetry: self.group.len(),
             initial_states: 1,
+            system_words: self.actors,
             needs_steps: false,
             parallel_min: 2048,
         }

@@ -7,6 +7,7 @@ use std::fs;
 use std::io;
 use std::ops::Range;
 use std::path::Path;
+use std::sync::OnceLock;
 use std::sync::atomic::Ordering;
 
 pub(crate) use self::binary::{Reader, Writer};
@@ -14,13 +15,26 @@ use super::Search;
 use crate::api::error::Error;
 use crate::platform::Instant;
 use crate::search::fingerprint::table_key;
+use crate::store::hash::{Domain, content_hash};
 use crate::store::visited::Visited;
 
-const FORMAT: &str = "raftlab-explorer checkpoint 3";
+const FORMAT: &str = "raftlab-explorer checkpoint 4";
 /// Name of the file in the checkpoint directory.
 pub(crate) const FILE: &str = "checkpoint";
 
 impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
+    /// Returns whether the search resumes a checkpoint that is known to be of the same model.
+    ///
+    /// That is not enough for liveness: if the hashes of two fairness classes collide, their numbers depend on the run.
+    pub fn trusts_checkpoint(&self) -> bool {
+        self.settings.resume.is_some() && self.settings.model_id.is_some() && self.facts.properties.goals == 0
+    }
+
+    /// Returns the hashes of the model's id and of the running program, if the model has an id.
+    fn author(&self) -> io::Result<Option<(u128, u128)>> {
+        self.settings.model_id.map(|id| Ok((id, program_hash()?))).transpose()
+    }
+
     /// Writes a checkpoint. `left` contains the states of the current level that are not yet expanded.
     ///
     /// The previous checkpoint is replaced only when the new one is complete.
@@ -48,6 +62,7 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
         let worker = &self.workers[0];
         to.put(&FORMAT)?;
         to.put(&(self.space.identity(), self.exact, self.distribution.processes))?;
+        to.put(&self.author()?)?;
         self.space.save(&mut to)?;
         to.put(&(left, &self.frontier, worker.cursor.assigned(), &self.all))?;
         to.put(&(self.depth, self.level_before, &self.levels, &self.first_depths, &self.distribution))?;
@@ -76,6 +91,9 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
         ensure(is_same_model, "made from another model, or with other budgets, symmetries or another seed")?;
         ensure(exact == self.exact, "made with another `Mode`")?;
         ensure(processes == self.distribution.processes, "made by another number of processes")?;
+        let is_same_author = from.get::<Option<(u128, u128)>>()? == self.author()?;
+        let advice = "made from another model, or by another build of the program: search from the start";
+        ensure(is_same_author, advice)?;
         self.space.restore(&mut from)?;
         let worker = &mut self.workers[0];
         let (left, assigned);
@@ -110,4 +128,16 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
         }
         from.finish().map(|()| left)
     }
+}
+
+/// Returns the hash of the running program's file.
+fn program_hash() -> io::Result<u128> {
+    static HASH: OnceLock<u128> = OnceLock::new();
+    if let Some(hash) = HASH.get() {
+        return Ok(*hash);
+    }
+
+    // On Linux, this is the running program even if a new build has replaced its file.
+    let program = fs::read("/proc/self/exe").or_else(|_| fs::read(std::env::current_exe()?))?;
+    Ok(*HASH.get_or_init(|| content_hash(Domain::Program, &program)))
 }

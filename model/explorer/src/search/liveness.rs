@@ -8,20 +8,27 @@
 //! its states (Lichtenstein and Pnueli, POPL 1985). `eventually` is violated if such a component can be reached without
 //! passing the goal.
 //!
+//! The delivery of a duplicate can happen, so it can be part of a violation. But it need not happen, so no property may
+//! depend on it: it enables no class, and is no way out of a trap.
+//!
 //! A step that a bound forbids is enabled, and leads nowhere. So a violation in a part of the graph is one in the whole.
 
 use std::collections::{HashMap, VecDeque};
-use std::hash::Hash;
+use std::hash::{BuildHasher, Hash};
 use std::ops::Range;
 
+use dashmap::{DashMap, Entry};
+use foldhash::quality::FixedState;
 use serde::{Deserialize, Serialize};
 
 use crate::api::report::{Claim, Ending};
-use crate::store::hash::{Domain, content_hash};
 use crate::store::records::NONE;
 
 /// Class of the steps that need never happen.
 pub(crate) const UNFAIR: u32 = 0;
+
+/// Flag in the class of a step that delivers a message again, although it was not sent again.
+pub(crate) const DUPLICATE: u32 = 1 << 31;
 
 /// Memory that a decision needs for each state, in bytes.
 pub(crate) const DECISION_BYTES: usize = 32;
@@ -63,11 +70,50 @@ pub(crate) struct Counterexample {
 /// A violation, if there is one, and the number of states in which a bound cuts off a path that is still undecided.
 type Decision = (Option<Counterexample>, usize);
 
-/// Returns the number of a fairness class. It is a hash, so that it is the same after a checkpoint. A collision merges
-/// two classes, which can only add executions.
-#[expect(clippy::cast_possible_truncation, reason = "any 32 bits of a hash are a hash")]
-pub(crate) fn class_number(class: Option<impl Hash>) -> u32 {
-    class.map_or(UNFAIR, |class| (content_hash(Domain::Summary, &class) as u32).max(1))
+/// Fairness classes by their numbers.
+///
+/// Different classes must not share a number. An execution in which two classes take turns to be enabled, and neither is
+/// taken, is fair. If they counted as one, it would be ruled out.
+pub(crate) struct Classes<C>(DashMap<u32, C, FixedState>);
+
+impl<C: Hash + PartialEq> Classes<C> {
+    pub fn new() -> Classes<C> {
+        Classes(DashMap::default())
+    }
+
+    /// Returns the number of a class: its hash, so that it is the same after a checkpoint, or the next free number.
+    #[expect(clippy::cast_possible_truncation, reason = "any 32 bits of a hash are a hash")]
+    pub fn number(&self, class: C) -> u32 {
+        let mut number = self.0.hasher().hash_one(&class) as u32;
+        loop {
+            number = number % (DUPLICATE - 1) + 1;
+            // Most classes are known, and reading does not block other threads.
+            if self.0.get(&number).is_some_and(|known| *known == class) {
+                return number;
+            }
+            match self.0.entry(number) {
+                Entry::Occupied(known) if *known.get() != class => continue,
+                entry => entry.or_insert(class),
+            };
+            return number;
+        }
+    }
+}
+
+impl Edge {
+    fn is_duplicate(self) -> bool {
+        self.class & DUPLICATE != 0
+    }
+
+    /// Returns whether fairness can force the step.
+    fn is_fair(self) -> bool {
+        self.class != UNFAIR && !self.is_duplicate()
+    }
+
+    /// Returns whether the step counts as one of this class when it is taken.
+    fn takes(self, class: u32) -> bool {
+        self.class & !DUPLICATE == class
+    }
 }
 
 impl EdgeLog {
@@ -94,12 +140,22 @@ impl<'a> Graph<'a> {
         Graph { edges, states, initial_states }
     }
 
-    /// Decides a property. `misses` returns whether a state does not meet its goal.
-    pub fn decide(&self, claim: Claim, misses: &impl Fn(u32) -> bool) -> Decision {
+    /// Decides a property. `misses` returns whether a state does not meet its goal. `differ` returns whether two
+    /// states differ in more than bookkeeping.
+    pub fn decide(
+        &self,
+        claim: Claim,
+        misses: &impl Fn(u32) -> bool,
+        differ: &impl Fn(u32, u32) -> bool,
+    ) -> Decision {
+        let can_move = |at| {
+            let mut fair_steps = self.of(at).iter().filter(|edge| edge.is_fair());
+            fair_steps.any(|edge| edge.to == NONE || differ(at, edge.to))
+        };
         let (found, ending) = match claim {
             Claim::Eventually => return self.eventually(misses),
-            Claim::AlwaysReachable => (self.trap(misses), Ending::Trap),
-            _ => (self.all().find(|&at| misses(at) && self.enabled(at).next().is_none()), Ending::Stop),
+            Claim::AlwaysReachable => (self.trap(misses, |edge| !edge.is_duplicate()), Ending::Trap),
+            _ => (self.trap(&|at| misses(at) && !can_move(at), Edge::is_fair), Ending::Stop),
         };
         // These two are about every state, also about those behind a bound.
         let cut_off = self.all().filter(|&at| self.is_cut_off(at)).count();
@@ -109,20 +165,25 @@ impl<'a> Graph<'a> {
     fn eventually(&self, misses: &impl Fn(u32) -> bool) -> Decision {
         let initial: Vec<u32> = self.all().take(self.initial_states).filter(|&at| misses(at)).collect();
         let (mut is_fair, mut cut_off) = (vec![false; self.edges.len()], 0);
-        let component = self.components(initial.iter().copied(), misses, |members, is_inside| {
-            cut_off += members.iter().filter(|&&at| self.is_cut_off(at)).count();
-            let is_served = |class| {
-                members.iter().any(|&at| {
-                    let is_taken = |edge: &Edge| edge.class == class && is_inside(edge.to);
-                    !self.is_enabled(at, class) || self.of(at).iter().any(is_taken)
-                })
-            };
-            if self.enabled(members[0]).all(is_served) {
-                for &at in members {
-                    is_fair[at as usize] = true;
+        let component = self.components(
+            initial.iter().copied(),
+            misses,
+            |_| true,
+            |members, is_inside| {
+                cut_off += members.iter().filter(|&&at| self.is_cut_off(at)).count();
+                let is_served = |class| {
+                    members.iter().any(|&at| {
+                        let is_taken = |edge: &Edge| edge.takes(class) && is_inside(edge.to);
+                        !self.is_enabled(at, class) || self.of(at).iter().any(is_taken)
+                    })
+                };
+                if self.enabled(members[0]).all(is_served) {
+                    for &at in members {
+                        is_fair[at as usize] = true;
+                    }
                 }
-            }
-        });
+            },
+        );
         if !is_fair.contains(&true) {
             return (None, cut_off);
         }
@@ -139,7 +200,7 @@ impl<'a> Graph<'a> {
 
     /// Returns a fair cycle through `entry` in a fair component. It is empty if an execution may end there.
     fn fair_cycle(&self, entry: u32, is_inside: &dyn Fn(u32) -> bool) -> Vec<Edge> {
-        let serves = |edge: &Edge, class| edge.class == class || !self.is_enabled(edge.to, class);
+        let serves = |edge: &Edge, class| edge.takes(class) || !self.is_enabled(edge.to, class);
         let (mut waiting, mut cycle, mut at) = (self.enabled(entry).collect::<Vec<_>>(), Vec::new(), entry);
         while !waiting.is_empty() || at != entry {
             let is_wanted = |edge: &Edge| match &waiting[..] {
@@ -154,11 +215,11 @@ impl<'a> Graph<'a> {
         cycle
     }
 
-    /// Returns the first state that leads neither to the goal nor to a bound.
-    fn trap(&self, misses: &impl Fn(u32) -> bool) -> Option<u32> {
+    /// Returns the first state from which the steps that `count` lead neither to the goal nor to a bound.
+    fn trap(&self, misses: &impl Fn(u32) -> bool, counts: fn(Edge) -> bool) -> Option<u32> {
         let mut is_trap = vec![false; self.edges.len()];
-        self.components(self.all().filter(|&at| misses(at)), misses, |members, is_inside| {
-            let mut steps = members.iter().flat_map(|&at| self.of(at));
+        self.components(self.all().filter(|&at| misses(at)), misses, counts, |members, is_inside| {
+            let mut steps = members.iter().flat_map(|&at| self.of(at)).filter(|edge| counts(**edge));
             let has_no_exit =
                 steps.all(|edge| is_inside(edge.to) || is_trap.get(edge.to as usize) == Some(&true));
             for &at in members {
@@ -169,13 +230,15 @@ impl<'a> Graph<'a> {
     }
 
     /// Finds the strongly connected components of the `allowed` states that `roots` lead to, with Gabow's path-based
-    /// algorithm (2000). Returns a number for each state, which only the members of its component share.
+    /// algorithm (2000). Returns a number for each state, which only the members of its component share. Only the
+    /// steps that `count` are followed.
     ///
     /// `each` gets the members of a component and a test for membership, after all components that it leads to.
     fn components(
         &self,
         roots: impl Iterator<Item = u32>,
         allowed: &impl Fn(u32) -> bool,
+        counts: fn(Edge) -> bool,
         mut each: impl FnMut(&[u32], &dyn Fn(u32) -> bool),
     ) -> Vec<u32> {
         // A mark is 0 at first, then the state's position in `open` from 1, and then its component, from the top down.
@@ -190,7 +253,7 @@ impl<'a> Graph<'a> {
                     marks[at as usize] = u32::try_from(open.len()).expect("states have 32-bit numbers");
                     starts.push(marks[at as usize]);
                 }
-                if let Some(edge) = edges.next() {
+                if let Some(edge) = edges.find(|edge| counts(**edge)) {
                     match marks.get(edge.to as usize) {
                         Some(0) if allowed(edge.to) => path.push((edge.to, self.of(edge.to).iter())),
                         None | Some(0) => {}
@@ -246,7 +309,7 @@ impl<'a> Graph<'a> {
 
     /// Returns the classes that are enabled in a state, some of them several times.
     fn enabled(&self, at: u32) -> impl Iterator<Item = u32> {
-        self.of(at).iter().map(|edge| edge.class).filter(|&class| class != UNFAIR)
+        self.of(at).iter().filter(|edge| edge.is_fair()).map(|edge| edge.class)
     }
 
     fn is_enabled(&self, at: u32, class: u32) -> bool {

@@ -6,6 +6,7 @@ use super::Search;
 use crate::api::error::Error;
 use crate::api::explorer::Explorable;
 use crate::api::growth::Growth;
+use crate::api::notes::Assumption;
 use crate::api::reductions::Reductions;
 use crate::api::report::{
     Claim, Coverage, Discovery, Distribution, Ending, Level, Limit, PANIC, Progress, Report, Spilled,
@@ -30,6 +31,8 @@ pub(crate) struct Numbered {
     pub limit: Option<Limit>,
     pub discoveries: Vec<NumberedDiscovery>,
     pub cut_off: Vec<(&'static str, usize)>,
+    pub assumptions: Vec<Assumption>,
+    pub is_repeated: bool,
     /// Paths to some of the deepest states, if the search may be endless.
     pub deepest: Vec<Vec<Hop>>,
     pub growing: Vec<Growth>,
@@ -100,6 +103,9 @@ impl Numbered {
             discoveries,
             unchecked: Vec::new(),
             cut_off: self.cut_off,
+            assumptions: self.assumptions,
+            differences: Vec::new(),
+            is_repeated: self.is_repeated,
             growing: self.growing,
             levels: self.levels,
             coverage: self.coverage,
@@ -136,10 +142,13 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
         let (logs, states): (Vec<_>, _) =
             (self.workers.iter().map(|worker| &worker.log).collect(), self.all_states());
         let graph = Graph::new(&logs, &states, usize::try_from(first.states).unwrap_or(usize::MAX));
+        let words = self.facts.system_words;
+        let differ = |a, b| self.records.read(a)[..words] != self.records.read(b)[..words];
         for (property, &(name, claim)) in
             properties.claims.iter().enumerate().filter(|(_, of)| of.1.needs_graph())
         {
-            match graph.decide(claim, &|at| self.goals.get(at).load(Ordering::Relaxed) >> property & 1 == 0) {
+            let misses = |at| self.goals.get(at).load(Ordering::Relaxed) >> property & 1 == 0;
+            match graph.decide(claim, &misses, &differ) {
                 (Some(Counterexample { from, steps, ending }), _) => {
                     let mut hops = self.path(from, 0)?;
                     hops.extend(
@@ -172,6 +181,7 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
             Coverage { kind, enabled: taken + tally.no_ops[at], taken, first_depth }
         });
         Numbered {
+            assumptions: self.trusts_checkpoint().then_some(Assumption::SameModel).into_iter().collect(),
             missed_states_expected: missed(progress.states, group, self.exact && !self.facts.needs_steps),
             depth: self.levels.iter().rfind(|level| level.states > 0).map_or(0, |level| level.depth),
             full_states: if group > 1 { tally.full } else { progress.states },

@@ -72,6 +72,8 @@ pub(crate) struct Facts<'a> {
     /// Number of permutations in the symmetry group.
     pub symmetry: usize,
     pub initial_states: usize,
+    /// Number of words at the start of a stored state that describe the system itself. The others are bookkeeping.
+    pub system_words: usize,
     /// True if the stored words only identify a state, so that it takes the steps of its path to get it back.
     pub needs_steps: bool,
     /// Smallest level that several threads expand. For fewer states, starting threads takes longer than it saves.

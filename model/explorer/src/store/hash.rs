@@ -18,6 +18,8 @@ pub(crate) enum Domain {
     Bundle,
     Summary,
     View,
+    Arrived,
+    Program,
 }
 
 /// Random numbers that are the same in every run.

@@ -54,6 +54,16 @@ impl<T> Interner<T> {
         (number, true)
     }
 
+    /// Returns the number of the content with this hash, if there is one.
+    #[expect(clippy::cast_possible_truncation, reason = "parts of a hash")]
+    pub fn find(&self, key: u128) -> Option<u32> {
+        let part = key as u32;
+        let shard = self.shards[(key >> 64) as usize % SHARDS].lock();
+        let shard = shard.unwrap_or_else(std::sync::PoisonError::into_inner);
+        let is_same = |&(other, number): &(u32, u32)| other == part && self.key(number) == key;
+        shard.find(mix(u64::from(part)), is_same).map(|&(_, number)| number)
+    }
+
     #[expect(
         clippy::inline_always,
         reason = "the compiler otherwise makes this a call, several times for each step"

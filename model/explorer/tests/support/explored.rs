@@ -147,6 +147,7 @@ fn in_parts<S: System>(system: &S, case: Case, mode: Mode) -> Report<S> {
     for parts in 0..4 {
         let setting = Setting { mode, threads: 1 + parts % 3 };
         let explorer = configure(system, case, setting).checkpoint(&directory, Duration::from_secs(60));
+        let explorer = explorer.model_id(());
         let explorer = if parts == 0 { explorer } else { explorer.resume(&directory) };
         // The last part has no limit.
         let explorer = if parts == 3 { explorer } else { explorer.max_states(part * (parts as u64 + 1)) };

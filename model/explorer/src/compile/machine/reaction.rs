@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 
 use super::{Machine, Tables};
 use crate::compile::global::{Effect, actor_index};
-use crate::compile::inbox::NetworkKind;
+use crate::compile::inbox::{Ignored, NetworkKind};
 use crate::compile::local::Event;
 use crate::store::hash::{Domain, content_hash};
 
@@ -104,6 +104,22 @@ impl Tables {
         (to.into_iter().map(number).collect(), to_self.into(), undeliverable)
     }
 
+    /// Completes the reaction of an actor in state `local` that ignores the message `envelope`.
+    pub fn ignore(&self, reaction: &mut Reaction, local: u32, envelope: u32) {
+        self.has_ignored.store(true, Ordering::Relaxed);
+        reaction.effect = match self.ignored {
+            Ignored::Skipped => return,
+            Ignored::Consumed => {
+                let arrived = self.records_arrivals.then_some(envelope);
+                self.effect_number(Effect { arrived, ..Effect::default() })
+            }
+            Ignored::Recorded => self.effect(reaction.event, (None, None), Vec::new(), Vec::new()),
+        };
+        // Like every action without an effect, it uses no budget.
+        reaction.cause = None;
+        reaction.result = ReactionResult::Step { local, to_self: Box::default() };
+    }
+
     /// Returns the number of the effect that a reaction has on the global state.
     pub fn effect(
         &self,
@@ -122,6 +138,8 @@ impl Tables {
             cause: cause.map(usize::from),
             news,
             received: delivered.filter(|_| is_recorded),
+            arrived: delivered.filter(|_| self.records_arrivals),
+            due: if self.records_arrivals { sent.clone() } else { Vec::new() },
             sent: if is_recorded { sent } else { Vec::new() },
             last: delivered.filter(|_| remembers),
             undeliverable,

@@ -1,12 +1,12 @@
 //! Runs stateright's own model, without the tables: to confirm what they found, and for random walks.
 
 use stateright::Model;
-use stateright::actor::{ActorModelAction, ActorModelState, Id};
+use stateright::actor::{ActorModelAction, ActorModelState, Envelope, Id, Network};
 
-use super::TypedModel;
+use super::{TypedModel, state_builder};
 use crate::api::error::Error;
 use crate::api::system::{Action, Reads, System};
-use crate::compile::inbox::{borrowed, envelopes};
+use crate::compile::inbox::{Ignored, borrowed, envelopes};
 use crate::search::result::NumberedDiscovery;
 use crate::walk::Walkable;
 use crate::watchdog::{self, Call};
@@ -32,10 +32,13 @@ impl<S: System + ?Sized> Walkable for TypedModel<'_, S> {
 
     fn take(&self, (state, spent): &Self::State, action: &Action<S>) -> Option<Self::State> {
         let (system, mut spent) = (self.system, spent.clone());
-        system
-            .cause(action)
-            .is_none_or(|cause| system.spend(&self.budgets, cause, &mut spent))
-            .then_some(())?;
+        let unspent = spent.clone();
+        let is_affordable =
+            system.cause(action).is_none_or(|cause| system.spend(&self.budgets, cause, &mut spent));
+        if !is_affordable && !matches!(action, ActorModelAction::Deliver { .. }) {
+            return None;
+        }
+
         let (call, actor) = match action {
             ActorModelAction::Deliver { dst, .. } => (Call::Message, *dst),
             ActorModelAction::Drop(envelope) => (Call::Message, envelope.dst),
@@ -43,12 +46,17 @@ impl<S: System + ?Sized> Walkable for TypedModel<'_, S> {
             ActorModelAction::Crash(id) | ActorModelAction::Recover(id) => (Call::Start, *id),
             ActorModelAction::SelectRandom { actor, .. } => (Call::Random, *actor),
         };
-        let next = watchdog::during(call, || system.model().next_state(state, action.clone()))?;
+        let next = watchdog::during(call, || system.model().next_state(state, action.clone()));
+        let Some(next) = next else {
+            let next = self.deliver_ignored(state, action)?;
+            return self.is_within(&next).then_some((next, unspent));
+        };
+
         let step = state.actor_states.iter().zip(&next.actor_states).nth(actor.into());
         if let Some(news) = step.and_then(|(before, after)| system.observation(before, after)) {
             system.record_observation(news, &mut spent);
         }
-        self.is_within(&next).then_some((next, spent))
+        (is_affordable && self.is_within(&next)).then_some((next, spent))
     }
 
     fn judge(&self, (before, _): &Self::State, (after, _): &Self::State, skipped: u64) -> u64 {
@@ -71,6 +79,35 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         let is_confirmed =
             found.is_confirmed(&self.tables.properties, |only| self.judge(&before, &after, !only));
         is_confirmed.then_some(()).ok_or(Error::Unconfirmed("the property has another result".into()))
+    }
+
+    /// Returns the state after an action for which stateright has none, if it is the delivery of a message that its
+    /// receiver ignores, and the search takes such steps.
+    fn deliver_ignored(
+        &self,
+        state: &ActorModelState<S::Actor, S::History>,
+        action: &Action<S>,
+    ) -> Option<ActorModelState<S::Actor, S::History>> {
+        let ActorModelAction::Deliver { src, dst, msg } = action else { return None };
+        let is_running = state.crashed.get(usize::from(*dst)) == Some(&false);
+        if self.tables.ignored == Ignored::Skipped || !is_running {
+            return None;
+        }
+
+        let envelope = Envelope { src: *src, dst: *dst, msg: msg.clone() };
+        let is_recorded = self.tables.ignored == Ignored::Recorded;
+        let mut next = state.clone();
+        if is_recorded {
+            let model = self.system.model();
+            let history = (model.record_msg_in)(&model.cfg, &state.history, borrowed(&envelope));
+            next.history = history.unwrap_or(next.history);
+        }
+        match &mut next.network {
+            Network::UnorderedDuplicating(_, last) if is_recorded => *last = Some(envelope),
+            Network::UnorderedDuplicating(..) => {}
+            network => state_builder::take(network, &envelope),
+        }
+        Some(next)
     }
 
     fn is_within(&self, state: &ActorModelState<S::Actor, S::History>) -> bool {

@@ -227,7 +227,8 @@ fn exchange<S: System + ?Sized>(
     }
 }
 
-fn take<M: Clone + Eq + std::hash::Hash>(network: &mut Network<M>, envelope: &Envelope<M>) {
+/// Removes one copy of a message from a network without order.
+pub(super) fn take<M: Clone + Eq + std::hash::Hash>(network: &mut Network<M>, envelope: &Envelope<M>) {
     match network {
         Network::UnorderedDuplicating(set, _) => drop(set.remove(envelope)),
         Network::UnorderedNonDuplicating(bag) => match bag.get_mut(envelope) {

@@ -1,0 +1,150 @@
+//! What a verdict about actors assumes of their network, and the test of one of these assumptions.
+//!
+//! **Problem.** In an unordered network, stateright does not deliver a message that its receiver would ignore: the
+//! message stays in flight. The actors reach the same states as if it had arrived, and the search is much smaller. But a
+//! property that reads the network or the history, or a boundary that counts messages, can tell the difference.
+//!
+//! **Idea.** Search as stateright does. Then search again with these deliveries, and report the violations that only
+//! this search finds. It can be far larger than the first one, so it is limited, and the verdict says if it was cut short.
+//!
+//! Liveness always depends on these deliveries, so its search takes them from the start: see [`Ignored`].
+
+use std::sync::atomic::Ordering;
+
+use stateright::actor::ActorModelAction;
+
+use crate::api::error::Error;
+use crate::api::explorer::{Explorable, Explorer};
+use crate::api::notes::{Assumption, Difference, applicable};
+use crate::api::report::Report;
+use crate::api::settings::Settings;
+use crate::api::system::{Action, Erased, System};
+use crate::compile::inbox::{Ignored, NetworkKind};
+use crate::compile::typed::TypedModel;
+
+/// Number of states that the second search visits at least, if there are so many.
+const SECOND_SEARCH_STATES: u64 = 5_000;
+/// Number of states of the first search for which the second one may visit one more.
+const SECOND_SEARCH_SHARE: u64 = 32;
+
+impl<S: System> Explorer<'_, S> {
+    /// Sets whether the delivery of a message that its receiver ignores is a step, also in an unordered network. The
+    /// step uses up the message, and the history records it. stateright leaves the message in flight instead. Among
+    /// safety properties, only those that read the network or the history, or depend on a boundary, can tell.
+    ///
+    /// By default, the explorer searches as stateright does, and counts the same states. If a property could tell, it
+    /// then searches again with these steps: completely if that takes at most 5,000 states, and otherwise for as many
+    /// levels as have about 3 % of the states of the first search. The verdict then lists an [`Assumption`].
+    ///
+    /// `true` takes these steps in the whole search. `false` leaves out the second search. For liveness properties, an
+    /// ignored message is always used up.
+    #[must_use]
+    pub fn take_ignored_deliveries(mut self, takes: bool) -> Self {
+        self.settings.takes_ignored = Some(takes);
+        self
+    }
+
+    /// Adds to a report what its search has assumed about the network, and how it has differed from stateright's.
+    pub(super) fn add_network_notes(&self, model: &TypedModel<Erased<S>>, report: &mut Report<S>) {
+        let tables = &model.tables;
+        let is_liveness = tables.properties.goals != 0;
+        let is_ordered = tables.network == NetworkKind::Queues;
+        let reads_states = tables.properties.of_states != 0;
+        let has_messages = tables.envelopes.len() > 0;
+        let may_crash = tables.max_crashes > 0;
+
+        let mut no_ops = (0..tables.summaries.len()).flat_map(|number| &tables.summaries.get(number).no_ops);
+        let has_free_inputs = no_ops.any(|(_, cause, _)| cause.is_some());
+
+        // Where nothing waits behind a message or looks at it, an endless delay covers its loss.
+        let loss_matters = is_liveness || is_ordered || reads_states || tables.has_boundary;
+        let assumes_no_loss = has_messages && !tables.lossy && loss_matters;
+        report.assumptions.extend(applicable([
+            (Assumption::NoLoss, assumes_no_loss),
+            (Assumption::NoDuplicates, has_messages && tables.network != NetworkKind::Set),
+            (Assumption::InOrder, has_messages && is_ordered),
+            (Assumption::MessagesAwaitRestart, assumes_no_loss && may_crash),
+            (Assumption::ActorsRestart, is_liveness && may_crash && self.fairness.is_none()),
+            (Assumption::IgnoredInputsRepeat, is_liveness && has_free_inputs),
+        ]));
+
+        let has_ignored = tables.has_ignored.load(Ordering::Relaxed);
+        report.differences.extend(applicable([
+            (Difference::IgnoredDeliveries, has_ignored && tables.ignored != Ignored::Skipped),
+            (Difference::OptionalDuplicates, has_messages && tables.records_arrivals),
+            (Difference::OwnersOfTimers, reads_states && model.has_several_timer_owners()),
+        ]));
+    }
+
+    /// Returns whether a search has left out something about ignored deliveries that a property could see.
+    pub(super) fn may_depend_on_ignored(&self, model: &TypedModel<Erased<S>>) -> bool {
+        let tables = &model.tables;
+        let is_visible = match tables.ignored {
+            Ignored::Skipped => {
+                tables.records_history || tables.has_boundary || tables.properties.of_states != 0
+            }
+            Ignored::Consumed => tables.records_history,
+            Ignored::Recorded => false,
+        };
+        // Some deliveries may have happened in another process, or before a checkpoint.
+        let has_seen_all = self.settings.cluster.is_none() && self.settings.resume.is_none();
+        let may_have_ignored = tables.has_ignored.load(Ordering::Relaxed) || !has_seen_all;
+        is_visible && may_have_ignored && tables.network != NetworkKind::Queues
+    }
+
+    /// Searches again with ignored deliveries as steps. Adds the new violations to the report of the complete first
+    /// search, and the assumptions that remain.
+    pub(super) fn test_ignored_deliveries(&self, report: &mut Report<S>) -> Result<(), Error> {
+        if self.settings.takes_ignored == Some(false) {
+            report.assumptions.push(Assumption::IgnoredDeliveries { tested_depth: None });
+            return Ok(());
+        }
+
+        let mut explorer = Explorer::<S>::new(self.system);
+        explorer.goals.clone_from(&self.goals);
+        if let Some(class) = &self.fairness {
+            explorer.fairness = Some(Box::new(class));
+        }
+        explorer.settings = Settings {
+            threads: self.settings.threads,
+            max_memory: self.settings.max_memory,
+            interrupt: self.settings.interrupt,
+            keeps_going: true,
+            is_safety_only: self.settings.is_safety_only,
+            takes_ignored: Some(true),
+            enough_states: Some(SECOND_SEARCH_STATES.max(report.progress.states / SECOND_SEARCH_SHARE)),
+            ..Settings::default()
+        };
+        let second = S::search(&explorer)?;
+        if !second.is_complete() || !second.cut_off.is_empty() {
+            let finished_depth = second.levels.last().map(|level| level.depth);
+            report.assumptions.push(Assumption::IgnoredDeliveries { tested_depth: finished_depth });
+        }
+
+        // Many models rely on stateright to keep ignored duplicates out of the history, such as a second copy of the
+        // reply to a client. What only they cause is no bug of the protocol.
+        let is_duplicating = NetworkKind::of(&self.system.model().init_network) == NetworkKind::Set;
+        let may_record_duplicates = is_duplicating && self.system.records_history();
+        for found in second.discoveries {
+            if !found.is_violation || report.violations().any(|known| known.property == found.property) {
+                continue;
+            }
+            if may_record_duplicates && repeats_a_delivery::<S>(&found.path) {
+                report.assumptions.push(Assumption::UnrecordedDuplicates(found.property));
+                continue;
+            }
+            report.discoveries.insert(0, found);
+            if !report.differences.contains(&Difference::IgnoredDeliveries) {
+                report.differences.push(Difference::IgnoredDeliveries);
+            }
+        }
+        Ok(())
+    }
+}
+
+fn repeats_a_delivery<S: System>(path: &[Action<S>]) -> bool {
+    let mut steps = path.iter().enumerate();
+    steps.any(|(index, action)| {
+        matches!(action, ActorModelAction::Deliver { .. }) && path[..index].contains(action)
+    })
+}

@@ -97,8 +97,9 @@ impl<S: System> Explorer<'_, S> {
 
     /// Explores together with other processes. Each of them must run the same model with the same limits.
     ///
-    /// This implies [`Mode::Fingerprints`], because the numbers that stand for states differ between processes. Every
-    /// process reports the combined results, but only its own memory. Each writes its own checkpoints.
+    /// This implies [`Mode::Fingerprints`](crate::Mode::Fingerprints), because the numbers that stand for states differ
+    /// between processes. Every process reports the combined results, but only its own memory. Each writes its own
+    /// checkpoints, which need a [`model_id`](Explorer::model_id) to be resumed.
     #[must_use]
     #[cfg(feature = "distributed")]
     pub fn distributed(mut self, cluster: Cluster) -> Self {

@@ -13,13 +13,14 @@
 //! With `MajorityCommits` disabled, it is the end of the leader's own log. `check weaken majority-commits` shows what
 //! follows.
 
+use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 use alloc::sync::Arc;
 
 use crate::config::Config;
-use crate::driver::Driver;
+use crate::driver::{Driver, Timers, Timing};
 use crate::durable::Persisted;
-use crate::effects::{Effects, Input};
+use crate::effects::{Effects, Input, Timer};
 use crate::log::Entry;
 use crate::raft::{Raft, Role};
 use crate::rule::Rule;
@@ -149,6 +150,19 @@ impl Driver {
             raft: raft.clone(),
             ..Driver::start(raft.config, crate::Durable::default(), options, Time(0))
         }
+    }
+
+    /// Gives a running driver deadlines, as [`Options::timing`](crate::Options::timing) does at a start. Every timer that
+    /// runs starts at the time `now`.
+    pub fn start_timers(&mut self, now: Time, timing: Timing, seed: u64) {
+        self.timers = Some(Box::new(Timers::new(timing, seed)));
+        let restart = self.raft.timers().collect();
+        self.sort(now, Effects { restart, ..Effects::default() });
+    }
+
+    /// Starts a timer again at the time `now`, without telling the core that it was due.
+    pub fn skip_timeout(&mut self, now: Time, timer: Timer) {
+        self.sort(now, Effects { restart: alloc::vec![timer], ..Effects::default() });
     }
 
     /// Tells the core that writes are on disk, like a faulty host that does not wait for the sync. The effects that

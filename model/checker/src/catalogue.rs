@@ -535,6 +535,14 @@ const BY_HAND: &[Check] = &[
             live_world("3 servers · terms <= 2 · timeouts <= 2 · disregard-votes",
                 &[SECOND_LEADER, LEADER_CONTACT_LOST],
                 &[LEADER_EMERGES, MAJORITY_SUFFICES, DEAF_SERVER_CANNOT_DEPOSE, LOST_ENTRIES_RESENT]),
+            // With pre-vote, a leader outlasts the absence of a follower, and so does what it has measured.
+            live_world("3 servers · terms <= 1 · timeouts <= 1 · automatic compaction · pre-vote · check-quorum",
+                &[PRE_VOTE_WON, STEPPED_DOWN_IN_TERM],
+                &[LEADER_EMERGES, TIMERS_FIRE_IN_TIME, BACKOFF_ENDS, SILENT_FOLLOWER_DOES_NOT_BLOCK]),
+            // Schedules count microseconds, so this promise lasts three election timeouts.
+            live_world("2 servers · terms <= 1 · timeouts <= 1 · crashes <= 1 · lease reads (promise 3000000, drift 2) · restarts with index reads",
+                &[LONGER_PROMISE_KEPT],
+                &[LEADER_EMERGES, TIMERS_FIRE_IN_TIME]),
         ],
         deep: &[
             live_world("3 servers · terms <= 2 · crashes <= 1",

@@ -17,7 +17,7 @@ use raftlab_spec::rule;
 
 pub use self::interface::CoreStep;
 pub(crate) use self::interface::{broken_interface, transfer_target, unanswered};
-pub use self::liveness::{LIVENESS, Phase, Schedule};
+pub use self::liveness::{LIVENESS, Length, Phase, Schedule};
 pub use self::safety::restart_obeys_rules;
 use crate::server::{Observed, Server, StepViolation};
 
@@ -56,7 +56,7 @@ pub enum Check {
     NoPanic,
     /// Holds if the server's term, log length and heartbeat rounds stay within the bounds of the search.
     NoGrowth,
-    /// Runs the cluster from the current state for a fixed time, and checks that it made progress: bounded liveness.
+    /// Runs the cluster from the current state for a limited time, and checks that it made progress: bounded liveness.
     Liveness(&'static Schedule),
 }
 

@@ -20,9 +20,8 @@ use crate::macros::without_macros;
 /// Version of `cargo-mutants`. Another version may list other mutants, so the same seed would select another sample.
 const VERSION: &str = "27.1.0";
 
-/// Files without mutants: three that only checkers use, and the durations of timers, which the model never computes. Its
-/// timers fire at any time.
-const SKIPPED_FILES: [&str; 4] = ["rename.rs", "rule.rs", "weaken.rs", "driver/timers.rs"];
+/// Files without mutants, because only checkers use them.
+const SKIPPED_FILES: [&str; 3] = ["rename.rs", "rule.rs", "weaken.rs"];
 
 /// Operators of conditions.
 const CONDITIONS: [&str; 8] = ["==", "!=", "<", ">", "<=", ">=", "&&", "||"];

@@ -128,7 +128,7 @@ impl Driver {
 }
 
 impl Timers {
-    pub(super) fn new(timing: Timing, seed: u64) -> Timers {
+    pub(crate) fn new(timing: Timing, seed: u64) -> Timers {
         Timers { timing, seed, deadlines: Vec::new(), links: BTreeMap::new(), now: Time(0) }
     }
 

@@ -21,3 +21,6 @@ pub const TIMEOUT_NOW_RESENT: &str = "a lost TimeoutNow is sent again";
 pub const TRANSFER_SUCCEEDS: &str = "a leadership transfer succeeds";
 pub const READS_ANSWERED: &str = "reads are answered";
 pub const LEASE_ANSWERS_READS: &str = "a lease answers reads";
+pub const TIMERS_FIRE_IN_TIME: &str = "timers fire in time";
+pub const BACKOFF_ENDS: &str = "a backoff ends";
+pub const SILENT_FOLLOWER_DOES_NOT_BLOCK: &str = "a silent follower does not block compaction";

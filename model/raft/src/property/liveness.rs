@@ -5,29 +5,30 @@
 //! each property runs a fixed schedule:
 //!
 //! 1. Messages are delivered at once, in the order in which they were sent. A message on a cut link is lost.
-//! 2. When no message is left, time advances to the earliest deadline, and that timer fires.
-//! 3. A phase ends after a fixed number of ticks. The next phase may cut other links.
+//! 2. When no message is left, time advances to the earliest deadline, and that timer fires. Servers whose timers are
+//!    due at the same moment all act before any of them hears from another.
+//! 3. A phase ends after a fixed time, or some time after an election ([`Length`]). The next phase may cut other links.
 //!
-//! As on a real host, only the core starts timers. All timers that it needs run at the start of the schedule: the
-//! property `timers are started` guarantees this in every state of the search.
+//! The deadlines are those of a real server: they come from the core's `driver/timers.rs`, with its random election
+//! timeouts, its measured round trips and its backoff. The schedule only chooses the settings, and a seed for each
+//! server. Every timer that runs in a state of the search starts anew with the schedule. That the core has started it
+//! at all is the property `timers are started`.
 //!
-//! Heartbeats and retries take 4 ticks and the minimum election timeout is 10, which keeps the order that §5.6
-//! requires. The random part of an election timeout (§5.2) is computed from the server's name and term, so that
-//! sometimes one server is first and sometimes another.
-//!
-//! If the cluster returns to an earlier state of the schedule, as it does when a leader only sends heartbeats, the
-//! remaining repetitions are skipped.
+//! A cluster also makes progress with many wrong durations. The property `timers fire in time` therefore compares each
+//! timeout with its documented limits (`liveness/stopwatch.rs`).
 //!
 //! Messages that were in flight when the schedule starts are lost. This excludes nothing: the search also visits the
 //! states in which they have arrived, and runs the schedule from there. The result therefore depends on the servers
 //! alone.
 //!
-//! Success after some hundred ticks, from *every* state within the bounds, is strong evidence for liveness, but not a
+//! Success within a limited time, from *every* state within the bounds, is strong evidence for liveness, but not a
 //! proof. All output therefore calls it "bounded liveness".
 
 mod run;
+mod stopwatch;
 
 use raftlab_core::{Command, Input, LeaseState, NodeId, Raft, ReadId, Standing, Time, Timer};
+use raftlab_explorer::{catch_panic, panic_message};
 
 use self::run::Run;
 use super::membership::Electable;
@@ -53,27 +54,48 @@ pub struct Phase {
     pub is_slow: fn(NodeId, NodeId) -> bool,
     /// Returns whether a server's disk is stalled.
     pub is_stalled: fn(NodeId) -> bool,
-    /// Server whose election timeout is always the shortest, and less than half of the others'. `None` if they take turns.
+    /// Server whose election timeout is always the shortest, and less than half of the others'. `None` if all have the
+    /// same settings. The first phase decides this for the whole schedule.
     pub hasty: Option<NodeId>,
-    /// Whether leaders send heartbeats. A short phase without them shows that the cluster need not wait for the next one.
-    pub has_heartbeats: bool,
-    /// Whether a client keeps proposing commands to every leader.
+    /// Whether each timeout is compared with its limits. The first phase decides this for the whole schedule.
+    pub checks_timers: bool,
+    /// Whether the only timers that fire are the commit timer, and each follower's retry timer once. Such a phase shows
+    /// that the cluster need not wait for a heartbeat or an election.
+    pub only_one_retry: bool,
+    /// Whether a client keeps proposing commands to every server.
     pub proposes: bool,
     /// Returns the input that every leader gets at the start of the phase. The messages that it causes are subject to
     /// the cut links of this phase. `None` for no input.
     pub request: Option<fn(&Raft) -> Input>,
-    /// Duration in ticks. 0 ends the phase when the messages that its request causes are delivered or lost.
-    pub ticks: u64,
+    /// Duration of the phase.
+    pub length: Length,
 }
 
-/// Duration of the commit timer, in ticks.
-const COMMIT: u64 = 1;
-/// Interval of heartbeats and retries, in ticks.
-const HEARTBEAT: u64 = 4;
-/// Minimum election timeout, in ticks.
-const ELECTION: u64 = 10;
-/// Interval of proposals, in ticks. The first one comes 3 ticks after the start of a phase.
-const PROPOSAL: u64 = 10;
+/// The duration of a phase.
+#[derive(Clone, Copy, Debug)]
+pub enum Length {
+    /// This many microseconds. 0 ends the phase when the messages that its request causes are delivered or lost.
+    Exactly(u64),
+    /// Eight election timeouts, or longer if servers that could elect a leader have none after six of them.
+    ///
+    /// With random timeouts, no fixed number of attempts is enough. If two servers use different configurations, each
+    /// attempt may fail with a chance of more than a half. So the phase waits for a leader for up to 200 election
+    /// timeouts, and then gives that leader two more to bring its followers up to date.
+    UntilSettled,
+}
+
+/// A millisecond in microseconds, the unit of the core and of all times here.
+const MS: u64 = 1000;
+/// Minimum election timeout.
+const ELECTION: u64 = 1000 * MS;
+/// Heartbeat interval. It is longer than a server's default, because an idle cluster then takes fewer steps.
+const HEARTBEAT: u64 = 400 * MS;
+/// Time within which a leader must announce a commit.
+const COMMIT: u64 = 100 * MS;
+/// Interval of proposals.
+const PROPOSAL: u64 = 1000 * MS;
+/// Time from the start of a phase to its first proposal.
+const FIRST_PROPOSAL: u64 = 300 * MS;
 
 impl Schedule {
     /// Runs the schedule from these servers and checks the result.
@@ -85,7 +107,7 @@ impl Schedule {
         // A run without a timeline is faster. Only a failure is run again with one, for the explanation.
         let explain =
             |_| self.run(servers).map_err(|(why, timeline)| format!("{why}: {}", timeline.join(" · ")));
-        self.finish(&mut Run::of(servers, self.hasty())).or_else(explain)
+        self.finish(&mut Run::default(), servers).or_else(explain)
     }
 
     /// Runs the schedule as [`holds`](Schedule::holds) does.
@@ -94,30 +116,20 @@ impl Schedule {
     ///
     /// Returns what is wrong at the end, and the events that lead there.
     pub fn run(&self, servers: &[&Server]) -> Result<(), (String, Vec<String>)> {
-        let mut run = Run::of(servers, self.hasty());
-        run.timeline = Some(Vec::new());
-        self.finish(&mut run).map_err(|why| (why, run.timeline.unwrap_or_default()))
+        let mut run = Run::with_timeline();
+        self.finish(&mut run, servers).map_err(|why| (why, run.into_timeline()))
     }
 
-    fn finish(&self, run: &mut Run) -> CheckResult {
-        let mut ends = Vec::new();
-        for phase in self.phases {
-            if let Some(timeline) = &mut run.timeline {
-                timeline.push(format!("{} phase {}", run.now, ends.len() + 1));
-            }
-            run.run_phase(phase)?;
-            ends.push(run.rafts().cloned().collect());
-        }
+    /// Runs all phases and checks the goal. No search has taken these steps, so a panic of the core is reported here.
+    fn finish(&self, run: &mut Run, servers: &[&Server]) -> CheckResult {
+        let ends = catch_panic(|| run.run_phases(servers, self.phases));
+        let ends = ends.map_err(|panic| format!("the core panics: {}", panic_message(&*panic)))??;
         (self.goal)(&ends)
-    }
-
-    fn hasty(&self) -> Option<NodeId> {
-        self.phases.first().and_then(|phase| phase.hasty)
     }
 }
 
-/// Duration of a phase in ticks: enough for several elections.
-const PHASE: u64 = 120;
+/// Duration of a phase under load: enough for a dozen proposals, and for several elections.
+const LOAD: u64 = 12 * PROPOSAL;
 
 /// A phase without faults.
 const NO_FAULTS: Phase = Phase {
@@ -125,15 +137,23 @@ const NO_FAULTS: Phase = Phase {
     is_slow: |_, _| false,
     is_stalled: |_| false,
     hasty: None,
-    has_heartbeats: true,
+    checks_timers: false,
+    only_one_retry: false,
     proposes: false,
     request: None,
-    ticks: PHASE,
+    length: Length::UntilSettled,
 };
-/// A phase of zero ticks in which every message is lost.
-const ALL_LOST: Phase = Phase { is_cut: |_, _| true, ticks: 0, ..NO_FAULTS };
+/// A phase without duration in which every message is lost.
+const ALL_LOST: Phase = Phase { is_cut: |_, _| true, length: Length::Exactly(0), ..NO_FAULTS };
 /// A phase in which every leader gets a command, and all its messages are lost.
 const LOST_COMMAND: Phase = Phase { request: Some(propose), ..ALL_LOST };
+/// A phase that is long enough for one retry, and for announcing the commit that follows. A leader that has measured
+/// slow round trips may wait a whole election timeout before it retries.
+const ONE_RETRY: Phase =
+    Phase { only_one_retry: true, length: Length::Exactly(ELECTION + COMMIT), ..NO_FAULTS };
+/// A phase in which n3 is cut off while clients propose.
+const LOAD_WITHOUT_N3: Phase =
+    Phase { is_cut: |from, to| is_one_of(from, to, NodeId(3)), proposes: true, ..NO_FAULTS };
 
 /// All liveness properties. A search checks only those that [`Setup::liveness`](crate::Setup::liveness) lists.
 pub const LIVENESS: &[Property] = &[
@@ -255,7 +275,7 @@ pub const LIVENESS: &[Property] = &[
                 Phase {
                     request: Some(propose),
                     is_stalled: |id| id == NodeId(1),
-                    ticks: ELECTION,
+                    length: Length::Exactly(ELECTION),
                     ..NO_FAULTS
                 },
             ],
@@ -277,13 +297,7 @@ pub const LIVENESS: &[Property] = &[
         section: "D 10.2.2",
         statement: "all messages for three commands are lost: one retry later, and without a heartbeat, all servers have committed them",
         check: Check::Liveness(&Schedule {
-            phases: &[
-                NO_FAULTS,
-                LOST_COMMAND,
-                LOST_COMMAND,
-                LOST_COMMAND,
-                Phase { has_heartbeats: false, ticks: HEARTBEAT + COMMIT, ..NO_FAULTS },
-            ],
+            phases: &[NO_FAULTS, LOST_COMMAND, LOST_COMMAND, LOST_COMMAND, ONE_RETRY],
             goal: |ends| others_follow_one_leader(ends, &[]),
         }),
     },
@@ -294,7 +308,7 @@ pub const LIVENESS: &[Property] = &[
         check: Check::Liveness(&Schedule {
             phases: &[
                 NO_FAULTS,
-                Phase { request: Some(propose), has_heartbeats: false, ticks: COMMIT, ..NO_FAULTS },
+                Phase { request: Some(propose), length: Length::Exactly(COMMIT), ..ONE_RETRY },
             ],
             goal: |ends| others_follow_one_leader(ends, &[]),
         }),
@@ -306,13 +320,13 @@ pub const LIVENESS: &[Property] = &[
         check: Check::Liveness(&Schedule {
             phases: &[
                 NO_FAULTS,
+                Phase { length: Length::Exactly(LOAD / 2), ..LOAD_WITHOUT_N3 },
                 Phase {
-                    is_cut: |from, to| is_one_of(from, to, NodeId(3)),
+                    is_slow: |_, to| to == NodeId(3),
                     proposes: true,
-                    ticks: PHASE / 2,
+                    length: Length::Exactly(LOAD),
                     ..NO_FAULTS
                 },
-                Phase { is_slow: |_, to| to == NodeId(3), proposes: true, ..NO_FAULTS },
             ],
             goal: |ends| has_caught_up(&ends[1..], NodeId(3)),
         }),
@@ -356,7 +370,7 @@ pub const LIVENESS: &[Property] = &[
                 NO_FAULTS,
                 Phase { request: Some(transfer), ..NO_FAULTS },
                 LOST_COMMAND,
-                Phase { request: Some(transfer), has_heartbeats: false, ticks: HEARTBEAT, ..NO_FAULTS },
+                Phase { request: Some(transfer), ..ONE_RETRY },
             ],
             goal: |ends| successor_leads(&ends[..2]).and_then(|()| successor_leads(&ends[1..])),
         }),
@@ -377,9 +391,13 @@ pub const LIVENESS: &[Property] = &[
         check: Check::Liveness(&Schedule {
             phases: &[
                 NO_FAULTS,
-                Phase { request: Some(|_| Input::Timeout(Timer::Heartbeat)), ticks: 0, ..NO_FAULTS },
+                Phase {
+                    request: Some(|_| Input::Timeout(Timer::Heartbeat)),
+                    length: Length::Exactly(0),
+                    ..NO_FAULTS
+                },
                 Phase { request: Some(read), ..ALL_LOST },
-                Phase { request: Some(transfer), ticks: 0, ..NO_FAULTS },
+                Phase { request: Some(transfer), length: Length::Exactly(0), ..NO_FAULTS },
                 Phase { request: Some(read), ..ALL_LOST },
             ],
             goal: |ends| {
@@ -387,6 +405,58 @@ pub const LIVENESS: &[Property] = &[
                 if has_given_up_lease(old) { Ok(()) } else { no_read_is_open(old) }
                     .and_then(|()| no_read_is_open(all))
             },
+        }),
+    },
+    Property {
+        name: "timers fire in time",
+        section: "§5.2, §5.6, D 6.4.1",
+        statement: "under load, on slow and cut links, each timer fires within its limits after its last start, and election timeouts vary",
+        check: Check::Liveness(&Schedule {
+            phases: &[
+                Phase { checks_timers: true, ..NO_FAULTS },
+                Phase { is_slow: |_, _| true, proposes: true, ..NO_FAULTS },
+                LOAD_WITHOUT_N3,
+                NO_FAULTS,
+                // The transfer cannot succeed, so its timer fires.
+                Phase { request: Some(transfer), length: Length::UntilSettled, ..ALL_LOST },
+                // Requests arrive, but no reply does. So elections fail, among inputs that must not delay the next one.
+                Phase {
+                    is_cut: |from, to| from < to,
+                    proposes: true,
+                    length: Length::Exactly(3 * LOAD),
+                    ..NO_FAULTS
+                },
+            ],
+            goal: |_| Ok(()),
+        }),
+    },
+    Property {
+        name: "a backoff ends",
+        section: "§5.3, D 10.2.2",
+        statement: "n3 is cut off, returns, and answers at once for a long time: a lost entry is then sent again within a heartbeat interval",
+        check: Check::Liveness(&Schedule {
+            phases: &[
+                NO_FAULTS,
+                LOAD_WITHOUT_N3,
+                // A moving average needs some dozen fast round trips to forget a slow one.
+                Phase { proposes: true, length: Length::Exactly(3 * LOAD), ..NO_FAULTS },
+                LOST_COMMAND,
+                Phase { length: Length::Exactly(HEARTBEAT + COMMIT), ..ONE_RETRY },
+            ],
+            goal: |ends| others_follow_one_leader(ends, &[]),
+        }),
+    },
+    Property {
+        name: "a silent follower does not block compaction",
+        section: "§7, D 5.1",
+        statement: "n3 is cut off while clients propose: the leader stops waiting for it, and keeps compacting its log",
+        check: Check::Liveness(&Schedule {
+            phases: &[
+                NO_FAULTS,
+                LOAD_WITHOUT_N3,
+                Phase { length: Length::Exactly(2 * PROPOSAL), ..LOAD_WITHOUT_N3 },
+            ],
+            goal: |ends| leader_has_compacted(&ends[1], &ends[2]),
         }),
     },
 ];
@@ -428,6 +498,21 @@ fn has_caught_up(ends: &[Vec<Raft>], id: NodeId) -> CheckResult {
     behind.map_or(Ok(()), |raft| {
         Err(format!("index {missed} was committed long ago, but {id} stays at {}", raft.commit()))
     })
+}
+
+/// Checks that the leader in `after` has a later snapshot than it had in `before`.
+fn leader_has_compacted(before: &[Raft], after: &[Raft]) -> CheckResult {
+    let Some(leader) = leader(after) else { return Err("no server leads".into()) };
+    let base = leader.log().base().index;
+    let is_unchanged = before.iter().any(|raft| raft.id() == leader.id() && raft.log().base().index == base);
+    if is_unchanged {
+        return Err(format!(
+            "{} has committed index {}, but compacts nothing after {base}",
+            leader.id(),
+            leader.commit()
+        ));
+    }
+    Ok(())
 }
 
 /// Checks that, at the end, no server outside the leader's configuration would start an election.

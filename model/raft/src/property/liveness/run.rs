@@ -1,23 +1,38 @@
 //! A schedule in progress: the drivers of all servers, with a clock, a network and disks that obey a [`Phase`].
 
 use std::cell::RefCell;
+use std::cmp::Ordering;
 use std::collections::{HashMap, VecDeque};
 use std::convert::Infallible;
 use std::hash::Hash;
 use std::rc::Rc;
 
-use raftlab_core::{Apply, Batch, Driver, Input, Message, NodeId, Output, Raft, Role, Term, Time, Timer};
+use raftlab_core::{
+    Apply, Batch, Driver, Input, Message, NodeId, Output, Raft, Role, Span, Term, Time, Timer, Timing,
+};
 use siphasher::sip128::{Hasher128, SipHasher13};
 
-use super::{COMMIT, ELECTION, HEARTBEAT, PROPOSAL, Phase, propose};
+use super::stopwatch::Stopwatch;
+use super::{ELECTION, FIRST_PROPOSAL, HEARTBEAT, Length, MS, PROPOSAL, Phase, propose};
 use crate::property::CheckResult;
+use crate::property::membership::Electable;
 use crate::server::Server;
 use crate::snapshot::{self, Received};
 
-/// Number of different election timeouts.
-const ELECTION_TIMEOUTS: u64 = 7;
-/// Number of deliveries within one tick after which the schedule reports an endless exchange of messages.
+/// Number of deliveries at one moment after which the schedule reports an endless exchange of messages.
 const DELIVERIES_MAX: u32 = 10_000;
+/// Number of times that servers may wake up in one phase. More than that means that timers fire without end.
+const WAKEUPS_MAX: u32 = 50_000;
+/// Maximum number of events in a timeline. Later ones are left out.
+const TIMELINE_MAX: usize = 40;
+
+/// Time after which a phase that runs until the cluster is settled first looks for a leader. By then, every server has
+/// timed out, and a leader that cannot work has stepped down.
+const WAIT_MIN: u64 = 6 * ELECTION;
+/// Time after which such a phase stops waiting for a leader.
+const WAIT_MAX: u64 = 200 * ELECTION;
+/// Time for which such a phase continues after the wait.
+const CATCH_UP: u64 = 2 * ELECTION;
 
 /// Maximum number of moments from which a thread remembers the end of the phase.
 const REMEMBERED_MAX: usize = 1 << 15;
@@ -34,21 +49,48 @@ thread_local! {
 }
 
 /// A schedule in progress.
-#[derive(Clone, PartialEq, Eq, Hash)]
+#[derive(Clone, Default, Hash)]
 pub(super) struct Run {
     hosts: Vec<Host>,
     in_flight: VecDeque<(NodeId, NodeId, Message)>,
     /// Messages on a slow link. They arrive at the next multiple of [`HEARTBEAT`].
     delayed: Vec<(NodeId, NodeId, Message)>,
-    /// Deadline of each running timer in ticks, with the position of its server. The earliest is first.
-    deadlines: Vec<(u64, usize, Timer)>,
-    pub(super) now: u64,
+    /// Time in microseconds. All servers read the same clock.
+    now: u64,
     /// Changes of roles and terms, with their times, if an explanation is wanted.
-    pub(super) timeline: Option<Vec<String>>,
+    timeline: Option<Vec<String>>,
 }
 
-/// A server without its ghost variables, which would keep a run from ever repeating itself.
-#[derive(Clone, PartialEq, Eq, Hash)]
+/// The end of a phase, as far as it is known.
+#[derive(Clone, Copy, Hash)]
+struct End {
+    time: u64,
+    /// Time up to which the end is postponed for an election. `None` if the end is final.
+    waits_until: Option<u64>,
+}
+
+impl End {
+    /// Returns the end of a phase that starts at the time `now`.
+    fn of(length: Length, now: u64) -> End {
+        match length {
+            Length::Exactly(duration) => End { time: now + duration, waits_until: None },
+            Length::UntilSettled => End { time: now + WAIT_MIN, waits_until: Some(now + WAIT_MAX) },
+        }
+    }
+
+    /// Returns the next end after this one is reached, or `None` if the phase is over.
+    fn postponed(self, needs_election: impl FnOnce() -> bool) -> Option<End> {
+        let limit = self.waits_until?;
+        if self.time < limit && needs_election() {
+            Some(End { time: self.time + ELECTION, ..self })
+        } else {
+            Some(End { time: self.time + CATCH_UP, waits_until: None })
+        }
+    }
+}
+
+/// A server without its ghost variables, which would keep two runs from ever being equal.
+#[derive(Clone, Hash)]
 struct Host {
     driver: Driver,
     /// Batch that the disk is writing. Only a stalled disk does not finish at once.
@@ -56,33 +98,90 @@ struct Host {
     received: Received,
     /// Inputs that follow from earlier outputs.
     inputs: VecDeque<Input>,
+    /// Retry timers that have fired in this phase, if it allows each of them only once.
+    retried: Vec<Timer>,
+    /// `None` unless the schedule checks the timers.
+    stopwatch: Option<Stopwatch>,
+}
+
+impl Host {
+    /// Starts the timers of a server of the search, which has had no deadlines so far.
+    fn start(server: &Server, now: Time, first: &Phase) -> Host {
+        let raft = server.raft();
+        let election = match first.hasty {
+            None => ELECTION,
+            Some(hasty) if hasty == raft.id() => ELECTION / 2,
+            Some(_) => 2 * ELECTION,
+        };
+        let timing = Timing::new(Span(HEARTBEAT), Span(election)).expect("heartbeats are more frequent");
+
+        // The seed depends on the term too, so that the same server is not the first to time out in every state.
+        let seed = raft.term().0 << 32 | raft.id().0;
+        let mut driver = server.driver.clone();
+        driver.start_timers(now, timing, seed);
+
+        Host {
+            driver,
+            writing: server.writing.clone(),
+            received: server.received.clone(),
+            inputs: server.saving.map(|through| snapshot::take(raft, through)).into_iter().collect(),
+            retried: Vec::new(),
+            stopwatch: first.checks_timers.then(|| Stopwatch::start(now, raft)),
+        }
+    }
+
+    /// Returns whether a timer that is due may fire in this phase, and counts it if it is a retry.
+    fn lets_fire(&mut self, timer: Timer, phase: &Phase) -> bool {
+        match timer {
+            _ if !phase.only_one_retry => true,
+            Timer::Commit => true,
+            Timer::Retry(_) if !self.retried.contains(&timer) => {
+                self.retried.push(timer);
+                true
+            }
+            _ => false,
+        }
+    }
 }
 
 impl Run {
-    pub(super) fn of(servers: &[&Server], hasty: Option<NodeId>) -> Run {
-        let host = |server: &&Server| Host {
-            driver: server.driver.clone(),
-            writing: server.writing.clone(),
-            received: server.received.clone(),
-            inputs: server.saving.map(|through| snapshot::take(server.raft(), through)).into_iter().collect(),
-        };
-        let now = servers.iter().map(|server| u64::from(server.clock.now)).max().unwrap_or_default();
-        let mut deadlines = Vec::new();
-        for (at, raft) in servers.iter().map(|server| server.raft()).enumerate() {
-            deadlines.extend(raft.timers().map(|timer| (now + duration(raft, timer, hasty), at, timer)));
+    /// Returns a run that records its events.
+    pub(super) fn with_timeline() -> Run {
+        Run { timeline: Some(Vec::new()), ..Run::default() }
+    }
+
+    /// Returns the recorded events.
+    pub(super) fn into_timeline(self) -> Vec<String> {
+        self.timeline.unwrap_or_default()
+    }
+
+    /// Runs these servers through the phases. Returns the cores at the end of each phase.
+    pub(super) fn run_phases(
+        &mut self,
+        servers: &[&Server],
+        phases: &[Phase],
+    ) -> Result<Vec<Vec<Raft>>, String> {
+        let Some(first) = phases.first() else { return Ok(Vec::new()) };
+        // A lease of the search ends at a reading of its server's clock, so time must not go back for any server.
+        self.now = servers.iter().map(|server| u64::from(server.clock.now)).max().unwrap_or_default();
+        self.hosts = servers.iter().map(|server| Host::start(server, Time(self.now), first)).collect();
+
+        let mut ends = Vec::new();
+        for phase in phases {
+            self.record(|| format!("phase {}", ends.len() + 1));
+            self.run_phase(phase)?;
+            ends.push(self.rafts().cloned().collect());
         }
-        deadlines.sort_unstable();
-        let (hosts, in_flight) = (servers.iter().map(host).collect(), VecDeque::new());
-        Run { hosts, in_flight, delayed: Vec::new(), deadlines, now, timeline: None }
+        Ok(ends)
     }
 
     /// Returns the cores.
-    pub(super) fn rafts(&self) -> impl Iterator<Item = &Raft> {
+    fn rafts(&self) -> impl Iterator<Item = &Raft> {
         self.hosts.iter().map(|host| host.driver.raft())
     }
 
     /// Runs a phase. A run without a timeline skips the rest of it if another run has been at the same moment.
-    pub(super) fn run_phase(&mut self, phase: &Phase) -> CheckResult {
+    fn run_phase(&mut self, phase: &Phase) -> CheckResult {
         let mut moments = Vec::new();
         let end = self.run_until_remembered(phase, &mut moments)?;
         if let Some(end) = &end {
@@ -106,93 +205,138 @@ impl Run {
         phase: &Phase,
         moments: &mut Vec<Moment>,
     ) -> Result<Option<Rc<Run>>, String> {
-        let (end, mut proposal) = (self.now + phase.ticks, self.now + 3);
-        for (due, ..) in self
-            .deadlines
-            .iter_mut()
-            .filter(|(.., timer)| *timer == Timer::Heartbeat && !phase.has_heartbeats)
-        {
-            *due = end + 1;
-        }
-        self.deadlines.sort_unstable();
-        (0..self.hosts.len()).for_each(|at| self.carry_out(at, phase));
-        if let Some(request) = phase.request {
+        let mut end = End::of(phase.length, self.now);
+        let mut proposal = if phase.proposes { self.now + FIRST_PROPOSAL } else { u64::MAX };
+        self.begin_phase(phase)?;
+
+        for _ in 0..WAKEUPS_MAX {
             self.deliver_all(phase)?;
-            self.ask_leaders(request, phase);
-        }
-        let mut cycles = CycleDetector::default();
-        loop {
-            self.deliver_all(phase)?;
-            let is_settled = self.deadlines.first().is_none_or(|(due, ..)| *due > self.now);
-            if is_settled && self.timeline.is_none() && moments.len() < LOOKUPS && self.now < end {
-                let moment = self.moment(phase, [end, proposal]);
-                let known = REMEMBERED.with_borrow(|remembered| remembered.get(&moment).cloned());
-                // The hash lacks some settings, such as a disabled rule, and an earlier search may have had others.
-                if let Some(end) =
-                    known.filter(|end| end.rafts().map(Raft::config).eq(self.rafts().map(Raft::config)))
-                {
+            if self.fire_due_timers(phase)? {
+                continue;
+            }
+
+            // Nothing more happens at this moment.
+            if self.timeline.is_none() && moments.len() < LOOKUPS && self.now < end.time {
+                let moment = self.moment(phase, end, proposal);
+                if let Some(end) = self.remembered_end(moment) {
                     return Ok(Some(end));
                 }
                 moments.push(moment);
             }
-            if !phase.proposes
-                && let Some(past) = cycles.find(self)
-            {
-                self.skip_repetitions(past, end);
-            }
-            let timeout = self.deadlines.first().map_or(u64::MAX, |(due, ..)| *due);
+
+            let timeout = self.hosts.iter().filter_map(|host| host.driver.next_due()).min();
             let arrival =
                 if self.delayed.is_empty() { u64::MAX } else { (self.now + 1).next_multiple_of(HEARTBEAT) };
-            let next = timeout.min(arrival).min(if phase.proposes { proposal } else { u64::MAX });
-            self.now = next.min(end);
-            if next > end {
-                return Ok(None);
-            } else if next == arrival {
+            let next = timeout.map_or(u64::MAX, |due| due.0).min(arrival).min(proposal);
+            self.advance_to(next.min(end.time))?;
+            if next > end.time {
+                let Some(later) = end.postponed(|| self.needs_election(phase)) else { return Ok(None) };
+                end = later;
+                continue;
+            }
+
+            if next == arrival {
                 for (from, to, message) in std::mem::take(&mut self.delayed) {
                     self.deliver(to, Input::Receive { from, message }, phase);
                 }
-            } else if phase.proposes && next == proposal {
+            }
+            if next == proposal {
                 proposal += PROPOSAL;
-                self.ask_leaders(propose, phase);
-            } else {
-                let (_, at, timer) = self.deadlines.remove(0);
-                self.hosts[at].inputs.push_back(Input::Timeout(timer));
-                self.carry_out(at, phase);
+                self.propose_to_all(phase);
             }
         }
+        Err("timers are due again and again, while hardly any time passes".into())
     }
 
-    fn moment(&self, phase: &Phase, times: [u64; 2]) -> Moment {
-        let &Phase { is_cut, is_slow, is_stalled, hasty, proposes, .. } = phase;
+    /// Lets the disks that are no longer stalled finish, and makes the request of the phase.
+    fn begin_phase(&mut self, phase: &Phase) -> CheckResult {
+        for at in 0..self.hosts.len() {
+            self.hosts[at].retried.clear();
+            self.carry_out(at, phase);
+        }
+        if let Some(request) = phase.request {
+            self.deliver_all(phase)?;
+            self.ask_leaders(request, phase);
+        }
+        Ok(())
+    }
+
+    /// Returns whether some servers could be elected despite the faults of the phase, but none of them leads.
+    fn needs_election(&self, phase: &Phase) -> bool {
+        let can_talk = |a: NodeId, b: NodeId| a == b || !((phase.is_cut)(a, b) || (phase.is_cut)(b, a));
+        let working: Vec<&Raft> = self.rafts().filter(|raft| !(phase.is_stalled)(raft.id())).collect();
+
+        let mut is_possible = false;
+        for candidate in &working {
+            let mut reachable = working.clone();
+            reachable.retain(|voter| can_talk(candidate.id(), voter.id()));
+            if Electable::of(candidate, &reachable).is_some() {
+                if candidate.is_leader() {
+                    return false;
+                }
+                is_possible = true;
+            }
+        }
+        is_possible
+    }
+
+    /// Moves the clock forward. Fails if that passes the latest time at which some timer must fire.
+    fn advance_to(&mut self, time: u64) -> CheckResult {
+        self.now = self.now.max(time);
+        for host in &self.hosts {
+            if let Some(stopwatch) = &host.stopwatch {
+                stopwatch.check_none_is_late(Time(self.now), &host.driver)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Fires one timer at each server that has one due, and returns whether there was any. No message is delivered in
+    /// between, so candidates with equal timeouts split the vote, as they would on any real network.
+    fn fire_due_timers(&mut self, phase: &Phase) -> Result<bool, String> {
+        let now = Time(self.now);
+        let mut was_any_due = false;
+        for at in 0..self.hosts.len() {
+            let host = &mut self.hosts[at];
+            let Some(timer) = host.driver.due(now) else { continue };
+            was_any_due = true;
+            if !host.lets_fire(timer, phase) {
+                host.driver.skip_timeout(now, timer);
+                continue;
+            }
+
+            if let Some(stopwatch) = &mut host.stopwatch {
+                stopwatch.check_timeout(now, timer, host.driver.raft().id())?;
+            }
+            host.inputs.push_back(Input::Timeout(timer));
+            self.carry_out(at, phase);
+        }
+        Ok(was_any_due)
+    }
+
+    fn moment(&self, phase: &Phase, end: End, proposal: u64) -> Moment {
+        let &Phase { is_cut, is_slow, is_stalled, only_one_retry, .. } = phase;
         let mut hasher = SipHasher13::new();
-        ([is_cut as usize, is_slow as usize, is_stalled as usize], hasty, proposes, times, self)
+        ([is_cut as usize, is_slow as usize, is_stalled as usize], only_one_retry, end, proposal, self)
             .hash(&mut hasher);
         hasher.finish128().as_u128()
     }
 
-    /// Skips as many whole repetitions of what happened since `earlier` as fit into the phase.
-    fn skip_repetitions(&mut self, earlier: &Run, end: u64) {
-        let every = self.now - earlier.now;
-        let by = end.saturating_sub(self.now) / every * every;
-        self.now += by;
-        self.deadlines.iter_mut().for_each(|(due, ..)| *due += by);
-        if by > 0
-            && self.timeline != earlier.timeline
-            && let Some(timeline) = &mut self.timeline
-        {
-            timeline.push(format!("the same every {every} ticks, until {}", self.now));
-        }
+    /// Returns the end of the phase, if another run has been at this moment.
+    fn remembered_end(&self, moment: Moment) -> Option<Rc<Run>> {
+        let end = REMEMBERED.with_borrow(|remembered| remembered.get(&moment).cloned())?;
+        // The hash lacks some settings, such as a disabled rule, and an earlier search may have had others.
+        let has_same_settings = end.rafts().map(Raft::config).eq(self.rafts().map(Raft::config));
+        has_same_settings.then_some(end)
     }
 
-    /// Returns whether the cluster is as it was in `earlier`, with the same time left until each deadline. The absolute
-    /// time does not matter: no rule that liveness properties depend on reads the clock.
-    fn equals(&self, earlier: &Run) -> bool {
-        let passed = self.now - earlier.now;
-        let shifted = earlier.deadlines.iter().map(|(due, at, timer)| (due + passed, *at, *timer));
-        shifted.eq(self.deadlines.iter().copied())
-            && self.hosts == earlier.hosts
-            && self.delayed.is_empty()
-            && earlier.delayed.is_empty()
+    /// Sends a command to every server. Only a leader accepts it.
+    fn propose_to_all(&mut self, phase: &Phase) {
+        for at in 0..self.hosts.len() {
+            let host = &mut self.hosts[at];
+            host.inputs.push_back(propose(host.driver.raft()));
+            self.carry_out(at, phase);
+        }
     }
 
     /// Sends a request to every leader.
@@ -230,9 +374,9 @@ impl Run {
     fn carry_out(&mut self, at: usize, phase: &Phase) {
         loop {
             if let Some(input) = self.hosts[at].inputs.pop_front() {
-                self.step(at, input, phase.hasty);
+                self.step(at, input);
             }
-            let Host { driver, writing, received, inputs } = &mut self.hosts[at];
+            let Host { driver, writing, received, inputs, .. } = &mut self.hosts[at];
             let Output { messages, batch, apply, chunks_to_send, chunks_to_store, .. } = driver.output();
             let (raft, id) = (driver.raft(), driver.raft().id());
             let sent =
@@ -254,46 +398,33 @@ impl Run {
         }
     }
 
-    /// Passes a server one input. Starts the timers that its core asks for, and drops those that have stopped.
-    fn step(&mut self, at: usize, input: Input, hasty: Option<NodeId>) {
-        let Run { hosts, deadlines, now, timeline, .. } = self;
-        let was = term_and_role(hosts[at].driver.raft());
-        hosts[at].driver.step_observed(Time(*now), input, |raft, effects| {
-            let is = term_and_role(raft);
-            if let Some(timeline) = timeline.as_mut().filter(|_| was != is) {
-                timeline.push(format!("{now} {} {} {}", raft.id(), is.1, is.0));
-            }
-            deadlines
-                .retain(|(_, of, timer)| *of != at || raft.runs(*timer) && !effects.restart.contains(timer));
-            for timer in effects.restart.iter().filter(|timer| raft.runs(**timer)) {
-                let deadline = (*now + duration(raft, *timer, hasty), at, *timer);
-                if let Err(place) = deadlines.binary_search(&deadline) {
-                    deadlines.insert(place, deadline);
-                }
+    /// Passes a server one input.
+    fn step(&mut self, at: usize, input: Input) {
+        let now = Time(self.now);
+        let Host { driver, stopwatch, .. } = &mut self.hosts[at];
+        let before = term_and_role(driver.raft());
+        driver.step_observed(now, input, |raft, effects| {
+            if let Some(stopwatch) = stopwatch {
+                stopwatch.note_step(now, raft, &effects.restart);
             }
         });
+
+        let id = driver.raft().id();
+        let (term, role) = term_and_role(driver.raft());
+        if (term, role) != before {
+            self.record(|| format!("{id} {role} {term}"));
+        }
     }
-}
 
-/// Detects that a run repeats itself, with Brent's algorithm (1980): compares each moment with one earlier moment,
-/// which is replaced after 1, 2, 4, 8 … steps.
-#[derive(Default)]
-struct CycleDetector {
-    past: Option<Run>,
-    steps: u32,
-}
-
-impl CycleDetector {
-    /// Returns the earlier moment that equals the current one, if there is one.
-    fn find(&mut self, run: &Run) -> Option<&Run> {
-        self.steps += 1;
-        if self.past.as_ref().is_some_and(|past| run.now > past.now && run.equals(past)) {
-            return self.past.as_ref();
+    /// Adds an event to the timeline, if there is one.
+    fn record(&mut self, event: impl FnOnce() -> String) {
+        let Some(timeline) = &mut self.timeline else { return };
+        let millis = self.now / MS;
+        match timeline.len().cmp(&TIMELINE_MAX) {
+            Ordering::Less => timeline.push(format!("{}.{:03}s {}", millis / 1000, millis % 1000, event())),
+            Ordering::Equal => timeline.push("and so on".into()),
+            Ordering::Greater => {}
         }
-        if self.steps.is_power_of_two() {
-            self.past = Some(run.clone());
-        }
-        None
     }
 }
 
@@ -306,17 +437,4 @@ fn term_and_role(raft: &Raft) -> (Term, &'static str) {
         Role::Leader { .. } => "leads term",
     };
     (raft.term(), role)
-}
-
-fn duration(raft: &Raft, timer: Timer, hasty: Option<NodeId>) -> u64 {
-    match timer {
-        Timer::Election if hasty == Some(raft.id()) => ELECTION + 1,
-        Timer::Election if hasty.is_some() => 2 * ELECTION + 3 * raft.id().0,
-        Timer::Commit => COMMIT,
-        Timer::Heartbeat | Timer::Retry(_) => HEARTBEAT,
-        Timer::LeaderContact | Timer::Quorum | Timer::Transfer => ELECTION,
-        // Stands in for a random timeout. For up to seven servers, the products differ modulo 7, and their order
-        // changes from term to term. In one term of seven all are 0, which costs one failed election.
-        Timer::Election => ELECTION + 2 * (1 + raft.id().0 * (raft.term().0 + 1) % ELECTION_TIMEOUTS),
-    }
 }

@@ -30,6 +30,9 @@ use self::journal::Journal;
 use self::judge::{Checker, Trial, World};
 use self::lab::{Detection, InLab, Seed};
 
+/// Path of the list of equivalent mutants. It is not compiled in, because a change of this program rebuilds the mutated copy.
+const EQUIVALENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/equivalent.txt");
+
 /// Counts how many small changes of the Raft core `check` notices
 ///
 /// The command can be interrupted. The next one continues, unless the core or the checks have changed.
@@ -41,7 +44,7 @@ struct Flags {
     /// Number of mutants
     #[arg(long, default_value_t = 200)]
     count: usize,
-    /// Test only mutants with this text in their names, instead of a random sample
+    /// Test only mutants with this text in their names or in those of their files, instead of a random sample
     #[arg(long, value_name = "TEXT")]
     name: Option<String>,
     /// Leave out mutants that an earlier version of the checks has caught
@@ -68,7 +71,7 @@ fn main() -> Result<()> {
     let threads = flags.threads.unwrap_or_else(|| available_parallelism().map_or(1, usize::from));
 
     let copied = copy::write(&dir)?;
-    let equivalent = equivalent::parse(include_str!("../equivalent.txt"), &copied.mutants)?;
+    let equivalent = equivalent::parse(&fs::read_to_string(EQUIVALENT)?, &copied.mutants)?;
     let program = copy::build(&dir, "raftlab-check", "check")?;
     let build = fingerprint(&program)?;
     let checker = Checker { program, dir: dir.join("reports") };
@@ -139,7 +142,10 @@ fn random(mutants: &[&Mutant], dir: &Path, threads: usize) -> Result<BTreeMap<St
 /// Returns the mutants to test: those that `--name` selects, or a random sample.
 fn draw<'a>(mutants: &'a [Mutant], flags: &Flags) -> Vec<&'a Mutant> {
     if let Some(text) = &flags.name {
-        return mutants.iter().filter(|mutant| mutant.name.contains(text)).collect();
+        return mutants
+            .iter()
+            .filter(|mutant| mutant.name.contains(text) || mutant.file.contains(text))
+            .collect();
     }
     let mut drawn: Vec<&Mutant> = mutants.iter().collect();
     fastrand::Rng::with_seed(flags.seed).shuffle(&mut drawn);

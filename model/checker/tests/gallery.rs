@@ -193,6 +193,9 @@ fn every_property_is_violated_by_some_trace() {
         "growth is bounded",
         "lost entries are sent again",
         "leadership is stable",
+        "timers fire in time",
+        "a backoff ends",
+        "a silent follower does not block compaction",
         "a server that was cut off catches up",
         "the latest configuration is in use",
     ];

@@ -10,8 +10,8 @@ use raftlab_core::{
     Rule, Span, Term,
 };
 use raftlab_model::{
-    Bounds, COMPACTION, Event, HostBug, MEMBERSHIP, NO_GROWTH, NO_PANIC, PROPERTIES, Property, RaftModel,
-    Server, ServerActor, Setup, State, StepViolation, Tick, Weakening,
+    Bounds, COMPACTION, Check, Event, HostBug, MEMBERSHIP, NO_GROWTH, NO_PANIC, PROPERTIES, Phase, Property,
+    RaftModel, Schedule, Server, ServerActor, Setup, State, StepViolation, Tick, Weakening,
 };
 
 use crate::share::{Share, long_test};
@@ -150,6 +150,39 @@ fn a_removed_server_that_is_not_told_makes_leadership_unstable() {
     let setup = Setup::new(bounds("timeouts <= 1 · changes <= 1"));
     let weakening = Weakening::Rule(Rule::RemovedServerIsTold);
     assert!(violation(setup.weakened(weakening, property("leadership is stable"))).is_some());
+}
+
+/// No rule weakens the timers. But a hasty server has another election timeout than the one that the limits assume.
+#[test]
+fn a_timer_outside_its_limits_is_reported() {
+    let Check::Liveness(timed) = property("timers fire in time").check else { panic!("it has a schedule") };
+    let model = RaftModel::new(Setup::new(bounds("")));
+    let initial = model.initial();
+    assert_eq!(timed.holds(&initial.servers()), Ok(()));
+
+    // With n1 as the hasty server, its timer is early. Without any server of that name, all timers are late.
+    for (hasty, expected) in [(1, "must run for at least 1000 ms"), (9, "has not fired after 2000 ms")] {
+        let phases = vec![Phase { hasty: Some(NodeId(hasty)), ..timed.phases[0] }].leak();
+        let why = Schedule { phases, ..*timed }.holds(&initial.servers()).unwrap_err();
+        assert!(why.contains(expected), "{why}");
+    }
+}
+
+/// No trace of the gallery violates this one. The mistake that it is meant for, in the timers, has no rule.
+#[test]
+fn a_leader_that_repeats_nothing_seems_to_back_off_for_ever() {
+    let setup = Setup::new(bounds("timeouts <= 1"));
+    let weakening = Weakening::Rule(Rule::RetryAsksForReply);
+    assert!(violation(setup.weakened(weakening, property("a backoff ends"))).is_some());
+}
+
+#[test]
+fn a_leader_that_never_compacts_is_reported() {
+    let compacts = property("a silent follower does not block compaction");
+    let holds_within =
+        |causes| compacts.holds(&RaftModel::new(Setup::new(bounds(causes))).initial().servers());
+    assert_eq!(holds_within("automatic compaction"), Ok(()));
+    assert!(holds_within("").is_err());
 }
 
 /// A thread remembers how schedules end, across searches.

@@ -72,8 +72,7 @@ pub const UNREACHABLE: &[(&str, &str)] = &[
     ("rename-without-dir-fsync", "This is about files, but the model's disk is a sequence of records."),
     (
         "timeout-not-rerandomised",
-        "The host chooses the election timeouts. In the model's schedule for liveness, nothing is random, and each server has its \
-         own timeout.",
+        "No rule of the timers can be disabled. The property `timers fire in time` reports this mistake if it is put into them.",
     ),
     (
         "timer-not-reset-on-grant",

@@ -1,5 +1,7 @@
 //! Results of searches as text, as a page and as JSON.
 
+mod premises;
+
 use std::path::PathBuf;
 
 use comfy_table::{CellAlignment, presets};
@@ -7,7 +9,7 @@ use raftlab_checker::catalogue::Check;
 use raftlab_checker::search::{Engine, Plan, SearchResult, Violation, counted};
 use raftlab_cli::console::{self, Console, fit, wrap_list, wrap_words};
 use raftlab_explorer::{Coverage, Distribution, Level, Mode, Progress, Report, Spilled};
-use raftlab_model::{self as model, NO_GROWTH, RaftModel};
+use raftlab_model::{self as model, Lifetime, NO_GROWTH, RaftModel};
 use raftlab_units::Failure;
 use raftlab_units::format::{grouped, size};
 use raftlab_viewer::Verdict;
@@ -96,12 +98,18 @@ impl Suite {
             _ if count == all => format!("{all} worlds"),
             _ => format!("{count} of {all} worlds"),
         };
-        format!(
-            "VERDICT {}  {} ({worlds})\n        {}\n",
-            paint(verdict, console),
-            verdict.explanation(),
-            self.effort()
-        )
+        let headline = format!("VERDICT {}  {} ({worlds})", paint(verdict, console), verdict.explanation());
+        let mut lines = vec![headline];
+        // The details of a violation may have scrolled out of sight.
+        let violated = self.worlds.iter().find(|world| world.verdict() == Verdict::Violated);
+        lines.extend(violated.map(|world| format!("        {}: {}", world.check.name, world.explanation())));
+        lines.push(format!("        {}", self.effort()));
+        lines.extend(premises::lines(verdict, &self.results()));
+        fit(&(lines.join("\n") + "\n"))
+    }
+
+    fn results(&self) -> Vec<&SearchResult> {
+        self.worlds.iter().flat_map(|world| &world.result).collect()
     }
 
     fn effort(&self) -> String {
@@ -115,7 +123,8 @@ impl Suite {
         let about = "A world is a small cluster with limits, such as 3 servers, 2 terms and 1 crash. Each check explores \
                      every state that its worlds can reach.";
         let (title, text) = (verdict.explanation().to_string(), vec![self.effort() + ".", about.to_string()]);
-        let mut parts = vec![Part { title, verdict: Some(verdict), text, ..Part::default() }];
+        let evidence = premises::lines(verdict, &self.results());
+        let mut parts = vec![Part { title, verdict: Some(verdict), text, evidence, ..Part::default() }];
         for worlds in self.checks() {
             let Check { name, explores, why, .. } = worlds[0].check;
             let link = |world: &WorldReport| {
@@ -172,6 +181,11 @@ impl WorldReport {
         })
     }
 
+    /// Explains the verdict in one sentence.
+    fn explanation(&self) -> String {
+        self.result.as_ref().map_or_else(ToString::to_string, explanation)
+    }
+
     /// Returns one line for `-w simple`.
     pub fn line(&self) -> String {
         let (states, _, seconds) = WorldReport::total(std::slice::from_ref(self));
@@ -193,10 +207,16 @@ impl WorldReport {
 
     /// Returns the result as text for people. With `only_problems`, it leaves out what holds and what was reached.
     pub fn text(&self, plan: &Plan, only_problems: bool, console: &Console) -> String {
-        let mut lines = vec![format!("check   {:13} {}", self.check.name, wrap_list(&self.bounds, 22))];
+        let verdict = self.verdict();
+        let why = self.explanation();
+        let mut lines = Vec::new();
+        if verdict == Verdict::Violated {
+            lines.push(format!("{} {}", mark(verdict, console), wrap_words(&why, 2)));
+        }
+        lines.push(format!("check   {:13} {}", self.check.name, wrap_list(&self.bounds, 22)));
         if let Ok(result) = &self.result {
             lines.push(format!("search  {} · {}", result.ending(), engine(result, plan)));
-            lines.extend(reductions(result, plan).map(|line| format!("        {}", wrap_list(&line, 8))));
+            lines.push(format!("        {}", wrap_list(&reductions(result, plan), 8)));
             lines
                 .extend(figures(&result.report).iter().map(|line| format!("        {}", wrap_list(line, 8))));
             let shown = properties(result).into_iter().filter(|property| !(only_problems && property.holds));
@@ -204,9 +224,8 @@ impl WorldReport {
             lines.push(format!("actions {}", wrap_words(&actions(result), 8)));
             lines.extend(odds(&result.report, plan).map(|odds| format!("odds    {odds}")));
         }
-        let (verdict, why) =
-            (self.verdict(), self.result.as_ref().map_or_else(ToString::to_string, explanation));
         lines.push(format!("VERDICT {}  {why}   exit {}", paint(verdict, console), verdict.exit()));
+        lines.extend(self.result.iter().flat_map(|result| premises::lines(verdict, &[result])));
         lines.extend(self.trace.as_ref().map(|path| format!("trace   {}", path.display())));
         fit(&(lines.join("\n") + "\n")) + &console::rerun(&self.rerun)
     }
@@ -251,6 +270,8 @@ fn counts(result: &SearchResult, plan: &Plan) -> Value {
     json!({
         "engine": engine_name(plan.engine), "threads": plan.threads, "symmetry": result.report.symmetry,
         "reductions": result.report.reductions, "premise_pairs": result.report.premise_pairs,
+        "drops_dead": result.setup.removes_dead(), "kept": kept(result), "dropped_pairs": result.report.dropped_pairs,
+        "assumptions": result.assumptions(),
         "told_apart_by": if is_exact(plan) { "states" } else { "fingerprints" },
         "states": progress.states, "states_full": result.report.full_states, "generated": progress.generated,
         "depth": result.report.depth, "seconds": progress.elapsed.as_secs_f64(), "peak_bytes": result.report.peak_bytes,
@@ -275,21 +296,37 @@ fn engine(result: &SearchResult, plan: &Plan) -> String {
     format!("{}, {threads}{symmetry}", engine_name(plan.engine))
 }
 
-/// Names the reductions that were used, and says why term order was not.
-fn reductions(SearchResult { report, setup, .. }: &SearchResult, plan: &Plan) -> Option<String> {
-    let order = match setup.why_not_in_term_order() {
-        _ if report.reductions.term_order => match report.premise_pairs {
-            (0, _) => " · one term after another".to_string(),
-            (checked, all) => format!(
-                " · one term after another · its premises were checked in {} of {} cases",
-                grouped(checked),
-                grouped(all)
-            ),
-        },
-        _ if !plan.reductions.term_order || plan.cluster.is_some() => String::new(),
-        why => format!(" · no term order: {}", why.unwrap_or("it fails with this core (-v says why)")),
+/// Names the reductions that were used besides symmetry, and says why term order was not. Two searches have the same
+/// counts if their bounds, their symmetry and this text are the same.
+fn reductions(result: &SearchResult, plan: &Plan) -> String {
+    let SearchResult { report, setup, .. } = result;
+    if setup.bounds.unreduced {
+        return "no reductions".to_string();
+    }
+
+    let dead = if setup.removes_dead() { "dead messages dropped" } else { "all messages kept" };
+    let mut parts = vec![dead.to_string()];
+    parts.extend(kept(result).into_iter().map(|kind| format!("the core reacts to {kind}, so it is kept")));
+    if report.reductions.replies_at_once {
+        parts.push("replies at once".to_string());
+    }
+
+    if report.reductions.term_order {
+        parts.push("one term after another".to_string());
+    } else if report.reductions.any() && plan.reductions.term_order && plan.cluster.is_none() {
+        let why = setup.why_not_in_term_order().unwrap_or("it fails with this core (-v says why)");
+        parts.push(format!("no term order: {why}"));
+    }
+    parts.join(" · ")
+}
+
+/// Names the kinds of message that the search has kept, although they count as dead.
+fn kept(result: &SearchResult) -> Vec<String> {
+    let describe = |(kind, lifetime)| match lifetime {
+        Lifetime::Term => format!("a late {kind}"),
+        Lifetime::Forever => format!("a late {kind} of any term"),
     };
-    report.reductions.any().then(|| format!("replies at once{order}"))
+    result.setup.kept.kinds().map(describe).collect()
 }
 
 /// Returns lines about the size and the cost of a search, about what it moved to disk, and about its processes.

@@ -127,6 +127,43 @@ fn all_engines_count_the_same_states() {
     assert_eq!(exit(&simulated), 3);
 }
 
+#[test]
+fn a_world_is_unreduced_by_its_flag_as_by_its_bounds() {
+    let world = |args: &[&str]| {
+        let output = check("unreduced", &[&["run", "replication", "-w", "json"], args].concat());
+        json(&output)["checks"][0].clone()
+    };
+    let by_bounds = world(&["--world", "7"]);
+    let flags = ["--world", "1", "--servers", "2", "--max-term", "3", "--max-proposals", "0", "--unreduced"];
+    let by_flag = world(&flags);
+    let by_stateright = world(&[&flags[..], &["--engine", "stateright-bfs"]].concat());
+
+    for other in [&by_flag, &by_stateright] {
+        for field in ["bounds", "states", "states_full", "symmetry", "drops_dead", "assumptions"] {
+            assert_eq!(other[field], by_bounds[field], "{field}");
+        }
+    }
+    assert_eq!(by_flag["assumptions"], serde_json::json!([]));
+
+    for flag in [["--reduce", "all"], ["--symmetry", "on"]] {
+        assert_eq!(exit(&check("unreduced", &[&SMALL[..], &["--unreduced"], &flag].concat())), 2, "{flag:?}");
+    }
+}
+
+#[test]
+fn the_verdict_says_which_premises_were_only_sampled() {
+    let verdict = |args: &[&str]| {
+        let text = stdout(&check("premises", &[&["run", "election"], args].concat()));
+        text.split_once("VERDICT VERIFIED").expect("a verdict").1.to_string()
+    };
+    let one_world = verdict(&["--world", "3"]);
+    assert!(one_world.contains("sampled the premises of term order"), "{one_world}");
+    assert!(one_world.contains("sampled symmetry"), "{one_world}");
+
+    let audited = verdict(&["--world", "1", "--reduce", "audited", "--symmetry", "off"]);
+    assert!(audited.contains("tested  no dropped message") && !audited.contains("sampled"), "{audited}");
+}
+
 /// An ignored flag would make the result misleading.
 #[test]
 fn flags_that_an_engine_does_not_support_are_rejected() {
@@ -216,7 +253,7 @@ fn the_matrix_fits_into_a_narrow_terminal_and_explains_its_gaps() {
 /// A search that continues on disk has the same result as one in memory.
 #[test]
 fn a_search_can_continue_on_disk() {
-    let world = ["run", "replication", "--world", "5", "--symmetry", "off", "--reduce", "none", "-w", "json"];
+    let world = ["run", "replication", "--world", "5", "--symmetry", "off", "--reduce", "dead", "-w", "json"];
     let complete = json(&check("spilled", &[&world[..], &["--fingerprints"]].concat()))["checks"][0].clone();
     let memory = (complete["peak_bytes"].as_u64().expect("bytes") / 8 * 7).to_string();
     let limited = check("spilled", &[&world[..], &["--fingerprints", "--max-memory", &memory]].concat());

@@ -11,11 +11,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
 
+use raftlab_core::DiskIo;
 use raftlab_explorer::{Cluster, Coverage, Limit, Mode, Progress, Reductions, Report};
-use raftlab_model::{Action, Kind, NO_GROWTH, Property, RaftModel, Setup};
+use raftlab_model::{Action, Disk, Kind, NO_GROWTH, Property, RaftModel, Setup};
 use raftlab_units::Failure;
 use raftlab_units::format::grouped;
 use raftlab_viewer::Verdict;
+use serde::Serialize;
 use tracing::{info, info_span};
 
 use crate::execution::Execution;
@@ -80,6 +82,25 @@ pub struct SearchResult {
     pub violation: Option<Violation>,
     /// Situations that the search must reach, each with the depth at which it first did, or `None`.
     pub witnesses: Vec<(&'static str, Option<usize>)>,
+}
+
+/// A premise of a search that was not tested in every case. A core that breaks it may have a violation that the search
+/// has missed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Assumption {
+    /// The premises of term order hold. [`Report::premise_pairs`] has the size of the sample.
+    TermOrder,
+    /// The core treats all names of servers alike. Tested on a sample of the steps and renamings.
+    Symmetry,
+    /// The core ignores the dropped messages. Each process of a shared search has tested only what it has seen.
+    DroppedMessages,
+    /// A follower's events can wait for its disk. Tested for each event, but not for several during one write.
+    EventsWait,
+    /// It does no harm to add a removed server again. Not tested.
+    NoReturn,
+    /// It makes no difference that a leader's retry timers for all followers fire together. Not tested.
+    RetriesTogether,
 }
 
 /// A violated property, and the execution that violates it.
@@ -169,6 +190,24 @@ impl SearchResult {
     pub fn actions(&self) -> impl Iterator<Item = &Coverage> {
         let allowed = Kind::ALL.into_iter().filter(|kind| kind.is_allowed_by(&self.setup.bounds));
         allowed.map(|kind| &self.report.coverage[kind as usize])
+    }
+
+    /// Returns what the search has assumed about the core, and has tested only in part or not at all.
+    pub fn assumptions(&self) -> Vec<Assumption> {
+        let Report { premise_pairs: (tested, all), symmetry, distribution, .. } = &self.report;
+        let bounds = &self.setup.bounds;
+        let followers_wait =
+            bounds.disk == Disk::Buffered && bounds.disk_io == DiskIo::Parallel && bounds.servers > 1;
+
+        let assumptions = [
+            (Assumption::TermOrder, tested < all),
+            (Assumption::Symmetry, *symmetry > 1),
+            (Assumption::DroppedMessages, distribution.is_some() && self.setup.removes_dead()),
+            (Assumption::EventsWait, followers_wait && !bounds.unreduced),
+            (Assumption::NoReturn, bounds.max_config_changes > 1 && !bounds.unreduced),
+            (Assumption::RetriesTogether, bounds.max_retries > 0 && bounds.servers > 2),
+        ];
+        assumptions.into_iter().filter_map(|(assumption, applies)| applies.then_some(assumption)).collect()
     }
 
     /// Describes how the search ended.

@@ -154,11 +154,13 @@ impl Trace {
     /// Fails if a fact is missing or invalid.
     pub fn setup(&self) -> Result<Setup, TraceError> {
         let (name, property, bounds) = (columns(self.required("rule")?).0, self.property()?, self.bounds()?);
+        // The trace may deliver a message that a correct core would ignore.
+        let setup = Setup { remove_dead: false, ..Setup::new(bounds) };
         if name == NO_RULE {
-            return Ok(Setup { focus: Some(property), ..Setup::new(bounds) });
+            return Ok(Setup { focus: Some(property), ..setup });
         }
         let counterexample = gallery::find(name).map_err(|failure| self.error("rule", failure.message))?;
-        Ok(Setup::new(bounds).weakened(counterexample.weakening, property))
+        Ok(setup.weakened(counterexample.weakening, property))
     }
 
     /// Replays the trace and compares each line of output, and the violation at the end.

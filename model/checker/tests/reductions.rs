@@ -6,11 +6,13 @@ use std::sync::{LazyLock, Mutex};
 
 use raftlab_checker::catalogue::CHECKS;
 use raftlab_checker::gallery;
-use raftlab_checker::search::{Plan, SearchResult, search};
+use raftlab_checker::search::{Engine, Plan, SearchResult, search};
+use raftlab_checker::trace::Trace;
 use raftlab_core::{Body, Message, NodeId, Rule, Term};
 use raftlab_explorer::{Error, Reductions, System, explore};
 use raftlab_model::{
-    Bounds, Event, Property, RaftModel, Seen, Server, ServerActor, Setup, Weakening, Witness, actor_id,
+    Bounds, Event, Kept, Lifetime, Property, RaftModel, Seen, Server, ServerActor, Setup, Weakening, Witness,
+    actor_id,
 };
 use raftlab_viewer::Verdict;
 
@@ -194,7 +196,7 @@ fn every_counterexample_of_the_gallery_is_found(share: Share) {
         let model = RaftModel::new(if is_ordered { setup } else { entry.setup() });
         match explore(&model).threads(1).symmetry(false).reductions(Reductions::ALL).run() {
             Ok(report) => assert!(report.discovery(entry.property).is_some(), "{}", entry.name),
-            Err(Error::NotOrdered(why)) => {
+            Err(Error::NotOrdered(why) | Error::NotDead(why)) => {
                 println!("{}: {}", entry.name, why.lines().next().unwrap_or_default());
                 counts[2] += 1;
                 continue;
@@ -217,9 +219,55 @@ fn a_broken_premise_leads_to_the_search_without_term_order() {
         (Some(Weakening::Rule(Rule::AcksOfThisTerm)), None)
     );
     let plan = Plan { reductions: Reductions::ALL, ..Plan::default() };
-    let result = search("", Setup { remove_dead: true, ..setup }, &plan, &|_| ()).expect("a search");
-    assert_eq!((result.report.reductions, result.setup.remove_dead), (Reductions::REPLIES, false));
+    let result = search("", setup, &plan, &|_| ()).expect("a search");
+    assert_eq!(result.report.reductions, Reductions::REPLIES);
 }
+
+/// Entries of the gallery in which a message does harm that a correct core would ignore.
+const LATE_MESSAGES: [&str; 4] =
+    ["match-never-falls", "votes-of-this-term", "acks-of-this-term", "next-above-match"];
+
+#[test]
+fn a_dead_message_that_does_harm_leads_to_the_shortest_counterexample() {
+    for name in LATE_MESSAGES {
+        let entry = gallery::named(name).expect("an entry");
+        let setup = Setup { bounds: Bounds { unreduced: false, ..entry.bounds.clone() }, ..entry.setup() };
+        let shortest = Trace::parse(entry.trace).expect("a trace").steps.len();
+
+        let explorer = Plan::default();
+        let reduced = Plan { reductions: Reductions::ALL, ..Plan::default() };
+        let stateright = Plan { engine: Engine::StaterightBfs, ..Plan::default() };
+        for plan in [explorer, reduced, stateright] {
+            let result = search("", setup.clone(), &plan, &|_| ()).expect("a search");
+            let violation = result.violation.unwrap_or_else(|| panic!("{name}: {plan:?}"));
+            assert_eq!(violation.execution.steps.len(), shortest, "{name}: {plan:?}");
+            Trace::new(name, &violation, &setup.bounds, "").expect("the trace replays");
+        }
+    }
+}
+
+#[test]
+fn a_dead_message_that_does_no_harm_is_kept_and_no_violation() {
+    // Without this rule, a late acknowledgement lowers matchIndex. That cannot elect a second leader.
+    let entry = gallery::named("match-never-falls").expect("an entry");
+    let setup = Setup { focus: Property::named("Election Safety"), ..entry.setup() };
+
+    let (result, servers) = reached(&setup, Reductions::NONE);
+    let (_, all_servers) = reached(&Setup { remove_dead: false, ..setup }, Reductions::NONE);
+    assert!(result.is_complete());
+    assert_eq!(result.setup.kept.kinds().collect::<Vec<_>>(), [("AppendReply", Lifetime::Term)]);
+    assert!(servers == all_servers);
+}
+
+/// Otherwise the verdicts would still be right, but the searches much longer.
+fn our_core_ignores_all_dead_messages(share: Share) {
+    let plan = Plan { max_states: Some(STATES_MAX), ..Plan::default() };
+    for setup in share.of_many(setups()) {
+        let result = search("", setup, &plan, &|_| ()).expect("a search");
+        assert_eq!(result.setup.kept, Kept::default(), "{}", result.setup.bounds);
+    }
+}
+long_test!(our_core_ignores_all_dead_messages);
 
 #[test]
 fn a_reduced_search_reports_the_shortest_counterexample_if_that_is_cheap() {

@@ -5,6 +5,7 @@
 //! | `machine`, `local`, `inbox`, `global` | the model as tables |
 //! | `typed`, `property`, `sort` | the values behind the numbers in the tables, and the model's code |
 //! | `typed/audit` | tests whether a model is deterministic, hashed correctly, and symmetric |
+//! | `typed/dropped` | tests that dropped messages have no effect |
 //! | `typed/direct` | stateright's own model, for confirmations and random walks |
 //! | `machine/reductions`, `typed/term_order` | replies that are sent at once; term order and its premises |
 //! | `decode`, `typed/state_builder` | from numbers back to actions and states |

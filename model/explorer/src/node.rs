@@ -508,6 +508,10 @@ impl<N: Node> System for Nodes<N> {
         N::is_dead(&state.view, number(sender), &message.value) || self.is_too_old(state, message)
     }
 
+    fn tests_dead_itself(&self) -> bool {
+        true
+    }
+
     fn corrects_dead(&self, states: &[(Id, &State<Self>)], messages: &[&Envelope<Msg<Self>>]) -> bool {
         self.correct_lifetimes(states, messages)
     }

@@ -4,6 +4,7 @@ mod annotated;
 mod complete;
 #[cfg(feature = "distributed")]
 mod distributed;
+mod dropped;
 mod equality;
 mod limits;
 mod liveness;

@@ -8,6 +8,7 @@
 //! | `adapter/host.rs` | the host around the core's `Driver`: disk, network and state machine |
 //! | `adapter/outgoing.rs` | what the driver may do to messages |
 //! | `adapter/faults.rs` | crashes, restarts and other faults |
+//! | `adapter/shortcuts.rs` | tests of the core that decide whether a step can be left out |
 //! | `adapter/actor.rs` | the conversion to stateright's types |
 
 mod actor;
@@ -15,6 +16,7 @@ mod armed;
 mod faults;
 mod host;
 mod outgoing;
+mod shortcuts;
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -162,16 +164,22 @@ impl ServerActor {
 
     /// Returns whether the server handles `event` now, or only after the disk has finished its batch.
     ///
-    /// A real server handles every event at once. But all effects of a follower wait for the disk, so no other server can
-    /// tell whether it handled an event during a write or after it, and a crash during the write makes it forget the
-    /// event. The model therefore lets a follower's events wait, which saves most of the states. A leader's effects need
-    /// not wait, and a candidate counts its own vote when the disk has it: both handle events during a write,
-    /// unless their driver accepts none.
+    /// A real server handles every event at once, unless its driver accepts none. But all effects of a correct follower
+    /// wait for the disk, so no other server can tell whether it handled an event during a write or after it, and a crash
+    /// during the write makes it forget the event. The model therefore lets a follower's event wait, which saves most of
+    /// the states, if a test of the real core shows that this makes no difference. A leader's effects need not wait, and
+    /// a candidate counts its own vote when the disk has it: both handle events during a write.
     fn is_ready(&self, server: &Server, event: &Event) -> bool {
         let is_of_the_host = matches!(event, Event::Fault(_) | Event::Tick(Tick::Sync | Tick::Clock));
+        if server.writing.is_none() || is_of_the_host {
+            return true;
+        }
+        if !server.driver.accepts_input() {
+            return false;
+        }
+
         let has_votes = matches!(server.raft().role(), Role::Candidate { .. } | Role::Leader { .. });
-        let goes_on = server.driver.accepts_input() && (has_votes || self.bounds.unreduced);
-        server.writing.is_none() || is_of_the_host || goes_on
+        has_votes || self.bounds.unreduced || !self.can_wait_for_disk(server, event)
     }
 
     /// Returns a violation of [`NO_GROWTH`](property::NO_GROWTH) if `event` has made a number of the server so large

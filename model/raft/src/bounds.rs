@@ -80,9 +80,9 @@ pub struct Bounds {
     pub disk_io: DiskIo,
     /// True if the state machine survives a crash, and tells the driver at the restart what it has applied.
     pub durable_state_machine: bool,
-    /// True to explore without the reductions that rely on a correct server: messages that a correct server would
-    /// ignore from now on stay in the network, and a follower handles events while its disk writes. Such a world is much
-    /// larger, but also finds the bugs that the reductions could hide. A removed server may return only here.
+    /// True to explore without any reduction: no message is dropped, a follower handles events while its disk writes,
+    /// and a search uses neither symmetry, nor term order, nor replies at once. Such a world is much larger. A removed
+    /// server may return only here.
     pub unreduced: bool,
     /// Kind of network: whether it reorders or duplicates messages.
     pub network: NetworkKind,

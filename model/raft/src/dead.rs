@@ -1,19 +1,68 @@
 //! Dead messages: those that can never have an effect again.
 //!
 //! Removing them from the network loses no state of the servers, and makes the state space smaller by orders of
-//! magnitude. `tests/dead.rs` checks that they really have no effect.
+//! magnitude. [`is_dead`] says which messages a correct core ignores, but the core under test may be wrong, or just
+//! different. So the explorer delivers each dropped message to the real core, in all later states of its receiver. If
+//! one has an effect, the checker searches again, and keeps that kind of message for longer ([`Kept`]).
 
-use raftlab_core::{AppendResult, Body, Flow, Message, NodeId, Progress, Raft, Reads, Role, Round, Rule};
+use std::collections::BTreeMap;
 
-use crate::host_bug::HostBug;
+use raftlab_core::{AppendResult, Body, Flow, Message, NodeId, Progress, Raft, Reads, Role, Round};
+
 use crate::server::Server;
-use crate::weakening::Weakening;
 
-/// Returns whether `message`, sent by `from`, can never again change `server` or make it send anything.
+/// Kinds of message that stay in the network although [`is_dead`] holds for them, because the core reacts to them.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Kept(BTreeMap<&'static str, Lifetime>);
+
+/// Time for which a dead message is kept.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Lifetime {
+    /// Until its receiver is in a later term.
+    Term,
+    /// To the end of the execution.
+    Forever,
+}
+
+impl Kept {
+    /// Returns the names of the kinds, each with its lifetime.
+    pub fn kinds(&self) -> impl Iterator<Item = (&'static str, Lifetime)> {
+        self.0.iter().map(|(kind, lifetime)| (*kind, *lifetime))
+    }
+
+    /// Returns whether `message`, which is on its way to `server`, is kept.
+    pub(crate) fn contains(&self, server: &Server, message: &Message) -> bool {
+        self.0
+            .get(message.body.name())
+            .is_some_and(|lifetime| *lifetime >= lifetime_to_reach(server, message))
+    }
+
+    /// Keeps messages of this kind for longer, because `message` has an effect on `server`. It was dropped by a search
+    /// that kept `before`.
+    pub(crate) fn extend(&mut self, before: &Kept, server: &Server, message: &Message) {
+        // If the message was dropped although it counts as kept here, the server's term has fallen since.
+        let needed = if before.contains(server, message) {
+            Lifetime::Forever
+        } else {
+            lifetime_to_reach(server, message)
+        };
+        let lifetime = self.0.entry(message.body.name()).or_insert(needed);
+        *lifetime = needed.max(*lifetime);
+    }
+}
+
+/// Returns the shortest lifetime with which `message` still reaches `server`.
+fn lifetime_to_reach(server: &Server, message: &Message) -> Lifetime {
+    // A crash takes a server back to the term on its disk.
+    let is_outdated = message.term < server.raft().term().min(server.disk.term);
+    if is_outdated { Lifetime::Forever } else { Lifetime::Term }
+}
+
+/// Returns whether `message`, sent by `from`, can never again change `server` or make it send anything, if its core
+/// works as ours does.
 ///
 /// A dead message stays dead for three reasons: terms only grow, a server becomes candidate or leader at most once
-/// per term, and matchIndex only grows while a leader is in office. Weakenings that break one of these make this
-/// function unsound ([`is_sound_for`]).
+/// per term, and matchIndex only grows while a leader is in office.
 ///
 /// nextIndex is not such a reason. A leader ignores a rejection whose `prev` is not below nextIndex, but pipelining moves
 /// nextIndex past it again before anything is acknowledged. So a rejection dies only when matchIndex has reached `prev`,
@@ -75,43 +124,4 @@ fn awaits(leader: &Raft, peer: NodeId, answered: Round) -> bool {
     leader.reads().is_some_and(|Reads { round, open, .. }| {
         answered == *round && open.as_ref().is_some_and(|open| !open.confirmed.contains_key(&peer))
     })
-}
-
-/// Returns whether [`is_dead`] is correct if the servers have the defect `weakening`: a disabled rule or a host bug.
-pub fn is_sound_for(weakening: Option<Weakening>) -> bool {
-    match weakening {
-        None => true,
-        Some(Weakening::Rule(rule)) => !matches!(
-            rule,
-            Rule::TermNeverFalls
-                | Rule::VotesOfThisTerm
-                | Rule::AcksOfThisTerm
-                | Rule::MatchNeverFalls
-                | Rule::NextAboveMatch
-                | Rule::StepDownOnHigherTerm
-                | Rule::NewRoundForEachRead
-                | Rule::TermNotOfSnapshot
-                // If a snapshot lacks the configuration, a leader may start over with a server that it had removed.
-                | Rule::SnapshotHoldsConfig
-                // A transfer may end before the follower has all that the leader has compacted.
-                | Rule::SnapshotUpToItsEnd
-        ),
-        // If a disk loses terms, or a rejection is mistaken for an acknowledgement, dead messages have an effect
-        // again.
-        Some(Weakening::HostBug(bug)) => !matches!(
-            bug,
-            HostBug::TermNotPersisted
-                | HostBug::RequestVoteBeforeSync
-                | HostBug::RejectionTakenForMatch
-                | HostBug::WriteErrorSwallowed
-                | HostBug::WipedServerReturns
-                // The leader forgets what was acknowledged. Its state may then fail its own assertions, and any
-                // message, dead or not, makes it panic.
-                | HostBug::RewriteAfterError
-                // With this bug, even an ignored message has an effect: the host reads its clock again.
-                | HostBug::NowSampledBeforeReceive
-                // The host remembers whether the *last* message replaced entries, and a dead message overwrites that.
-                | HostBug::TruncateAppendTorn
-        ),
-    }
 }

@@ -3,11 +3,10 @@
 use raftlab_core::Message;
 use raftlab_explorer::{Action, PROPERTIES_MAX, Permutation, Property as Explored, Reads, System, Terms};
 use stateright::Expectation;
-use stateright::actor::{ActorModel, Id};
+use stateright::actor::{ActorModel, Envelope, Id};
 
 use crate::adapter::{ServerActor, node};
 use crate::budgets;
-use crate::dead;
 use crate::event::Tick;
 use crate::meters::Kind;
 use crate::property::{Check, Property};
@@ -77,11 +76,20 @@ impl System for RaftModel {
     }
 
     fn is_dead(&self, _: Id, state: &Server, sender: Id, message: &Message) -> bool {
-        dead::is_dead(state, node(sender), message)
+        self.setup.drops(state, node(sender), message)
     }
 
     fn removes_dead(&self) -> bool {
-        self.setup.remove_dead
+        self.setup.removes_dead()
+    }
+
+    fn ignores_all(&self, receiver: Id, state: &Server, messages: &[&Envelope<Message>]) -> bool {
+        let messages = messages.iter().map(|envelope| (node(envelope.src), &envelope.msg));
+        self.inner.actors[usize::from(receiver)].ignores_all(state, messages)
+    }
+
+    fn note_not_dead(&self, state: &Server, envelope: &Envelope<Message>) {
+        self.keep(state, &envelope.msg);
     }
 
     fn terms(&self) -> Option<&dyn Terms<ServerActor>> {

@@ -32,7 +32,7 @@
 //! | `property/` | the functions that check them, one file per group |
 //! | `witness.rs` | situations that a search must reach, or its result means nothing |
 //! | `weakening.rs`, `host_bug.rs` | ways to break Raft on purpose, which show that the properties can fail |
-//! | `dead.rs`, `symmetry.rs`, `term_order.rs` | three reductions of the state space |
+//! | `dead.rs`, `symmetry.rs`, `term_order.rs` | three reductions of the state space; `adapter/shortcuts.rs` has two more |
 //! | `explorer.rs`, `meters.rs` | the connection to `raftlab-explorer`; counters of a search |
 //!
 //! # Ghost variables
@@ -71,7 +71,7 @@ pub mod witness;
 
 pub use adapter::{ServerActor, StepOutput, actor_id, node};
 pub use bounds::{Bounds, Disk, FEATURES, NetworkKind, ParseBoundsError};
-pub use dead::{is_dead, is_sound_for as dead_is_sound_for};
+pub use dead::{Kept, Lifetime, is_dead};
 pub use event::{Action, Event, Fault, Label, Reconfiguration, Sent, Tick};
 pub use host_bug::{HostBug, replaces};
 pub use meters::{Counters, Kind};

@@ -11,16 +11,16 @@
 use std::collections::VecDeque;
 use std::fmt;
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
-use raftlab_core::{Index, NodeId};
+use raftlab_core::{Index, Message, NodeId};
 use stateright::actor::{ActorModel, ActorModelAction, ActorModelState, Envelope, Id, LossyNetwork, Network};
 use stateright::{Expectation, Model, Property as Expected};
 
 use crate::adapter::{ServerActor, StepOutput, actor_id, node};
 use crate::bounds::{Bounds, NetworkKind};
 use crate::budgets;
-use crate::dead;
+use crate::dead::{self, Kept};
 use crate::event::{Action, Event, Label, Sent};
 use crate::meters::{Counters, Kind};
 use crate::property::{COMPACTION, COUNT, MEMBERSHIP, PROPERTIES, Property, SESSIONS};
@@ -43,8 +43,12 @@ pub struct Setup {
     pub liveness: Vec<&'static Property>,
     /// Situations that the search must reach to be meaningful, such as a truncated entry.
     pub witnesses: Vec<&'static Witness>,
-    /// Whether to remove messages that can never have an effect again.
+    /// Whether to remove the messages that a correct core would ignore from now on, unless the bounds are unreduced.
+    ///
+    /// Only the explorer tests that the real core ignores them. Turn this off wherever else the core may be wrong.
     pub remove_dead: bool,
+    /// Messages that are not removed, because the core has turned out to react to them.
+    pub kept: Kept,
     /// Whether to end the search at the first violation and report only that one.
     ///
     /// stateright keeps the last violation it finds. With this flag it reports the first, and the state count says
@@ -68,6 +72,8 @@ pub struct RaftModel {
     /// True if the world can be searched in term order.
     pub(crate) has_term_order: bool,
     counters: Arc<Counters>,
+    /// Messages that a search must keep: those of the setup, and the dropped ones that had an effect in their test.
+    must_keep: Arc<Mutex<Kept>>,
 }
 
 /// A state of the whole cluster: servers, network, and what is left of the bounds.
@@ -84,8 +90,9 @@ impl Setup {
     /// Returns the setup that checks all properties, without weakening.
     pub fn new(bounds: Bounds) -> Setup {
         Setup {
-            remove_dead: !bounds.unreduced,
             bounds,
+            remove_dead: true,
+            kept: Kept::default(),
             weakening: None,
             focus: None,
             liveness: Vec::new(),
@@ -99,8 +106,18 @@ impl Setup {
     /// Gives all servers the defect `weakening` (a disabled rule or a host bug), and checks only the property `focus`.
     #[must_use]
     pub fn weakened(self, weakening: Weakening, focus: &'static Property) -> Setup {
-        let remove_dead = self.remove_dead && dead::is_sound_for(Some(weakening));
-        Setup { weakening: Some(weakening), focus: Some(focus), remove_dead, ..self }
+        Setup { weakening: Some(weakening), focus: Some(focus), ..self }
+    }
+
+    /// Returns whether dead messages are removed from the network.
+    pub fn removes_dead(&self) -> bool {
+        // In a queue, a dead message blocks later ones until it is delivered or lost, so it must stay.
+        self.remove_dead && !self.bounds.unreduced && self.bounds.network != NetworkKind::Ordered
+    }
+
+    /// Returns whether `message`, on its way from `from` to `server`, is dead and not kept.
+    pub(crate) fn drops(&self, server: &Server, from: NodeId, message: &Message) -> bool {
+        dead::is_dead(server, from, message) && !self.kept.contains(server, message)
     }
 
     /// Returns the properties to check.
@@ -149,7 +166,20 @@ impl RaftModel {
         let counters = Arc::new(Counters::new(setup.witnesses.len()));
         let (limits, has_term_order) =
             (budgets::limits(&setup.bounds).into(), setup.why_not_in_term_order().is_none());
-        RaftModel { inner, limits, has_term_order, setup: setup.into(), counters }
+        let must_keep = Arc::new(Mutex::new(setup.kept.clone()));
+        RaftModel { inner, limits, has_term_order, setup: setup.into(), counters, must_keep }
+    }
+
+    /// Returns the messages that a search must keep. After a search by the explorer, these are more than
+    /// [`Setup::kept`] if it has dropped a message that has an effect.
+    pub fn must_keep(&self) -> Kept {
+        self.must_keep.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Records that `message` was dropped, but has an effect on `server`.
+    pub(crate) fn keep(&self, server: &Server, message: &Message) {
+        let mut must_keep = self.must_keep.lock().unwrap_or_else(PoisonError::into_inner);
+        must_keep.extend(&self.setup.kept, server, message);
     }
 
     /// Returns the setup of this model.
@@ -198,8 +228,8 @@ impl RaftModel {
         if let Network::UnorderedDuplicating(_, last) = &mut inner.network {
             *last = None;
         }
-        if self.setup.remove_dead {
-            remove_dead(&mut inner);
+        if self.setup.removes_dead() {
+            remove_dead(&self.setup, &mut inner);
         }
         Some(State { inner, spent, depth: world.depth + 1 })
     }
@@ -313,7 +343,7 @@ impl State {
     }
 
     /// Returns the messages that can still arrive, sorted. Queued messages stay in their order.
-    pub fn messages(&self) -> Vec<Envelope<&raftlab_core::Message>> {
+    pub fn messages(&self) -> Vec<Envelope<&Message>> {
         // stateright's own iterator repeats the first message of a queue forever.
         if let Network::Ordered(queues) = &self.inner.network {
             return queues.iter().flat_map(|((src, dst), queue)| envelopes(*src, *dst, queue)).collect();
@@ -372,25 +402,20 @@ pub fn label(action: &Action) -> String {
 }
 
 /// Returns the messages of one queue, in order.
-fn envelopes(
-    src: Id,
-    dst: Id,
-    queue: &VecDeque<raftlab_core::Message>,
-) -> Vec<Envelope<&raftlab_core::Message>> {
+fn envelopes(src: Id, dst: Id, queue: &VecDeque<Message>) -> Vec<Envelope<&Message>> {
     queue.iter().map(|msg| Envelope { src, dst, msg }).collect()
 }
 
 /// Removes messages that can never have an effect again.
-fn remove_dead(state: &mut ActorModelState<ServerActor>) {
+fn remove_dead(setup: &Setup, state: &mut ActorModelState<ServerActor>) {
     let servers = &state.actor_states;
-    let alive = |envelope: &Envelope<raftlab_core::Message>| {
+    let alive = |envelope: &Envelope<Message>| {
         let receiver = &servers[usize::from(envelope.dst)];
-        !dead::is_dead(receiver, node(envelope.src), &envelope.msg)
+        !setup.drops(receiver, node(envelope.src), &envelope.msg)
     };
     match &mut state.network {
         Network::UnorderedDuplicating(set, _) => set.retain(alive),
         Network::UnorderedNonDuplicating(bag) => bag.retain(|envelope, _| alive(envelope)),
-        // In a queue, a dead message blocks later ones until it is delivered or lost, so it must stay.
         Network::Ordered(_) => {}
     }
 }

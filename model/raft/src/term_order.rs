@@ -13,8 +13,8 @@
 //!
 //! Take a state that violates a property, and sort the execution that leads there. The search takes the same steps, but
 //! in its last state, the servers that lag have entered the highest term. It leaves out the deliveries of outdated
-//! messages. That these change nothing is a premise, which large searches check on a sample unless they are asked for
-//! all cases. The worlds without term order deliver all of them.
+//! messages. That these change no server is a premise, which the explorer tests for each of them. Large searches check
+//! the premises about replies to them, and about messages of later terms, on a sample unless they are asked for all cases.
 //!
 //! | property | why the search sees the violation |
 //! |---|---|

@@ -136,7 +136,8 @@ fn every_property_is_violated_by_its_weakening() {
     let mut holds = Vec::new();
     for (name, weakening, causes) in NEGATIVE_CONTROLS {
         let setup = Setup::new(bounds(causes)).weakened(*weakening, property(name));
-        match violation(setup) {
+        // Some weakenings take effect only through a message that a correct core would ignore.
+        match violation(setup.clone()).or_else(|| violation(Setup { remove_dead: false, ..setup })) {
             Some((states, why)) => println!("{states:>7}  {name}: {why}"),
             None => holds.push((name, weakening)),
         }

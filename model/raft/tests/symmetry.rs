@@ -15,8 +15,7 @@ use raftlab_core::{
 use raftlab_explorer::Permutation;
 use raftlab_model::{
     Bounds, Event, HostBug, NO_GROWTH, NO_PANIC, PROPERTIES, Property, RaftModel, Renaming, SESSIONS, Seen,
-    Server, ServerActor, Setup, State, StepOutput, WITNESSES, Weakening, Witness, actor_id,
-    dead_is_sound_for, is_dead, node,
+    Server, ServerActor, Setup, State, StepOutput, WITNESSES, Weakening, Witness, actor_id, is_dead, node,
 };
 
 use crate::share::{Share, long_test};
@@ -390,8 +389,7 @@ fn audit_weakened(share: Share, focus: Option<&'static Property>) -> BTreeSet<&'
     let mut violated = BTreeSet::new();
     for weakening in share.of_many(weakenings().map(Some)) {
         for bounds in WEAKENED {
-            let remove_dead = dead_is_sound_for(weakening);
-            let mut audit = Audit::new(Setup { weakening, focus, remove_dead, ..setup(bounds) });
+            let mut audit = Audit::new(Setup { weakening, focus, remove_dead: false, ..setup(bounds) });
             let checked = audit.search(300).and_then(|()| audit.walk(20, 60));
             checked.unwrap_or_else(|why| panic!("{weakening:?}, {bounds}: {why}"));
             violated.append(&mut audit.violated);
@@ -408,8 +406,7 @@ fn servers_are_interchangeable_in_weakened_worlds(share: Share) {
     let mut violated = audit_weakened(share, None);
     for (rule, bounds) in SEARCHED {
         let weakening = Some(Weakening::Rule(rule));
-        let remove_dead = dead_is_sound_for(weakening);
-        let mut audit = Audit::new(Setup { weakening, remove_dead, ..setup(bounds) });
+        let mut audit = Audit::new(Setup { weakening, ..setup(bounds) });
         audit.search(usize::MAX).unwrap_or_else(|why| panic!("{bounds}: {why}"));
         violated.append(&mut audit.violated);
     }

@@ -72,7 +72,7 @@ pub struct BoundsArgs {
     /// Faults of the network
     #[arg(long, value_parser = one_of(NETWORKS), value_name = "KIND")]
     pub network: Option<NetworkKind>,
-    /// Skip no steps that a correct server would make redundant (many more states); also lets removed servers rejoin
+    /// Turn off every reduction, including symmetry (many more states); also lets removed servers rejoin
     #[arg(long)]
     pub unreduced: bool,
     /// Optional features of Raft.

@@ -24,8 +24,12 @@ const ENGINES: Choices<Engine> = &[
 ];
 
 const REDUCTIONS: Choices<Reductions> = &[
-    ("none", Reductions::NONE, "Visit the same states as stateright"),
-    ("replies", Reductions::REPLIES, "Send at once the replies that change no server"),
+    (
+        "dead",
+        Reductions::NONE,
+        "Drop the messages that the core ignores from now on, as stateright's engines do",
+    ),
+    ("replies", Reductions::REPLIES, "Also send at once the replies that change no server"),
     ("all", Reductions::ALL, "Also search one term after another, in worlds where that is sound"),
     (
         "audited",
@@ -45,8 +49,8 @@ pub struct SearchArgs {
     /// with more]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024))]
     pub threads: Option<u16>,
-    /// Reductions that visit fewer states [default: all; none with --max-depth]
-    #[arg(long, value_parser = one_of(REDUCTIONS), value_name = "WHICH")]
+    /// Reductions that visit fewer states; for none at all, use --unreduced [default: all; dead with --max-depth]
+    #[arg(long, value_parser = one_of(REDUCTIONS), value_name = "WHICH", conflicts_with_all = ["unreduced"])]
     pub reduce: Option<Reductions>,
     /// Stop at this many steps from the initial state
     #[arg(long, value_name = "N")]
@@ -83,7 +87,7 @@ pub struct SearchArgs {
 #[command(next_help_heading = "Search")]
 pub struct EngineArgs {
     /// Search only one of several states that differ only in the names of the servers [default: on; always off with
-    /// more than six servers]
+    /// more than six servers, and in unreduced worlds]
     #[arg(long, value_parser = one_of(SWITCH), value_name = "WHEN")]
     pub symmetry: Option<bool>,
     /// Compare whole states, or 108-bit fingerprints of them with symmetry reduction (default in the quick tier)

@@ -22,7 +22,7 @@ use serde_json::json;
 use self::remote::{Program, Remote};
 use super::Context;
 use crate::cli::NodeArgs;
-use crate::report::paint;
+use crate::report::{mark, paint};
 
 type Cluster = Nodes<Remote>;
 
@@ -48,6 +48,7 @@ pub(super) fn node(args: &NodeArgs, context: &Context) -> Result<u8, Failure> {
     ];
     let mut json = json!({"schema": "raftlab-node/1", "states": states, "reductions": report.reductions});
     if let Some(violation) = report.violations().next() {
+        context.print(WriteOut::Table, &fit(&format!("{} {why}\n\n", mark(verdict, &context.console))));
         show(violation, &nodes, &dir, args, context)?;
         if let Some(why) = &violation.message {
             return Err(Failure::data(format!("in step {}, {why}", violation.path.len())));

@@ -64,6 +64,8 @@ pub(super) fn random(args: &RandomArgs, context: &Context) -> Result<u8, Failure
         let trace = Trace::new(without.map_or(NO_RULE, |entry| entry.name), &violation, bounds, &rerun)?;
         let (path, steps) = (dir.write(&format!("{check}.trace"), &trace.to_string())?, trace.steps.len());
         let stream = violation.execution.stream(&trace.title, Some(property));
+        let headline = format!("{} {name} is violated: {}\n\n", console.red("✗"), violation.why);
+        context.print(WriteOut::Table, &fit(&headline));
         context.print(WriteOut::Table, &(draw::text(&stream, text_width()) + "\n"));
         lines.push(format!("trace   {}", path.display()));
         report["trace"] = json!(path.to_string_lossy());

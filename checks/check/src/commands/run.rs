@@ -65,6 +65,9 @@ pub(super) fn run(args: &RunArgs, context: &Context) -> Result<u8, Failure> {
     for task in &tasks {
         context.warn_if_trivial(&task.setup.bounds);
     }
+    if args.bounds.unreduced && args.search.common.symmetry == Some(true) {
+        return Err(Failure::usage("--unreduced turns off symmetry reduction: remove it, or --symmetry on"));
+    }
     let mut plan = args.search.plan(context.seed, tasks.len())?;
     // With whole states, the largest deep world needs 4.5 GiB.
     if args.tier != Tier::Quick && !args.search.common.exact && plan.mode == Mode::Exact {

@@ -62,7 +62,7 @@ pub fn first_violated(
     execution: &Execution,
 ) -> Option<(&'static str, usize)> {
     // `focus` limits a model to one property. Replay the same steps without it, to test all properties.
-    let model = RaftModel::new(Setup { focus: None, ..counterexample.setup() });
+    let model = RaftModel::new(Setup { focus: None, remove_dead: false, ..counterexample.setup() });
     let mut watched = Execution::at(&model, model.initial());
     for (at, step) in execution.steps.iter().enumerate() {
         watched.push(&model, step.action.clone())?;

@@ -4,7 +4,9 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::time::Duration;
 
-use raftlab_explorer::{Discovery, Error, Explorer, PANIC, Permutation, Reductions, Spill, System, explore};
+use raftlab_explorer::{
+    Discovery, Error, Explorer, PANIC, Permutation, Reductions, Report, Spill, System, explore,
+};
 use raftlab_model::{Action, Property, RaftModel, Setup, label, panic_message};
 use raftlab_units::Failure;
 use stateright::actor::Envelope;
@@ -23,8 +25,9 @@ const SYMMETRIC_SERVERS_MAX: usize = 6;
 /// Maximum number of states that are visited to find the shortest counterexample, after a reduced search has found one.
 const SHORTENING_STATES_MAX: u64 = 5_000_000;
 
-/// Maximum number of states that are visited if term order has failed, unless the plan has its own limit.
-const UNORDERED_STATES_MAX: u64 = 20_000_000;
+/// Maximum number of states that are visited if a reduction has failed, unless the plan has its own limit. Without that
+/// reduction, only a violation is likely to end the search of a large world.
+const FALLBACK_STATES_MAX: u64 = 20_000_000;
 
 /// Searches the world of `setup`.
 pub(super) fn search(setup: Setup, plan: &Plan, watch: Watch) -> Result<SearchResult, Failure> {
@@ -43,14 +46,39 @@ pub(super) fn search(setup: Setup, plan: &Plan, watch: Watch) -> Result<SearchRe
     {
         warn!(%why, "searching again without term order");
         let reductions = Reductions { term_order: false, ..plan.reductions };
-        // Old messages may matter to this core, so none counts as dead. Only a violation is likely to end such a search.
-        let max_states = plan.max_states.or(Some(UNORDERED_STATES_MAX));
-        let plan = Plan { reductions, max_states, resume: None, ..plan.clone() };
-        return search(Setup { remove_dead: false, ..setup }, &plan, watch);
+        return search(setup, &Plan { reductions, ..fallback(plan) }, watch);
     }
-    let report = result.map_err(|error| failure(&error, plan))?;
+    // The core may also react to a message that was dropped as dead. Only a search that keeps it shows whether that does
+    // any harm. Other processes may not have seen the message, and would not search again.
+    let kept = model.must_keep();
+    let violating = result.as_ref().ok().filter(|report| report.violations().next().is_some());
+    // After a search with reductions, `conclude` looks for a shorter violation anyway.
+    let is_shortened = violating.is_some_and(|report| report.reductions.any());
+    if kept != setup.kept && plan.cluster.is_none() && !is_shortened {
+        warn!(?kept, "the core reacts to dead messages: searching again with them");
+        let again = search(Setup { kept, ..setup }, &fallback(plan), watch)?;
+        if again.violation.is_some() || violating.is_none() {
+            return Ok(again);
+        }
+    }
+    conclude(&model, result.map_err(|error| failure(&error, plan))?, plan, watch)
+}
+
+/// Returns the plan for searching again, after a reduction has turned out to be wrong for this core.
+fn fallback(plan: &Plan) -> Plan {
+    Plan { max_states: plan.max_states.or(Some(FALLBACK_STATES_MAX)), resume: None, ..plan.clone() }
+}
+
+/// Turns the explorer's report into a result. Confirms its first violation, and tries to find a shorter one.
+fn conclude(
+    model: &RaftModel,
+    report: Report<RaftModel>,
+    plan: &Plan,
+    watch: Watch,
+) -> Result<SearchResult, Failure> {
+    let setup = model.setup().clone();
     // If several violations are equally short, the order of the properties decides.
-    let broken = report.violations().filter_map(|found| Some((&found.path, violated(&model, found)?)));
+    let broken = report.violations().filter_map(|found| Some((&found.path, violated(model, found)?)));
     let first = broken.min_by_key(|(path, property)| (path.len(), property.index()));
     if let (None, Some(panic)) = (first, report.discovery(PANIC)) {
         let message = panic.message.as_deref().unwrap_or_default();
@@ -60,15 +88,15 @@ pub(super) fn search(setup: Setup, plan: &Plan, watch: Watch) -> Result<SearchRe
     if first.is_none() && report.violations().next().is_some() {
         return Err(failed("a replay does not confirm the violation"));
     }
-    let is_shortest = !report.reductions.any();
-    if let Some((path, _)) = first.filter(|_| !is_shortest) {
+    if let Some((path, _)) = first.filter(|_| report.reductions.any()) {
         let full = search(setup.clone(), &shortening(plan, path.len()), watch)?;
         if full.violation.is_some() {
             return Ok(full);
         }
     }
+    let is_shortest = report.violations().all(|found| found.is_shortest);
     let violation =
-        first.map(|(path, property)| Violation::confirm(&model, property, named(&model, path), is_shortest));
+        first.map(|(path, property)| Violation::confirm(model, property, named(model, path), is_shortest));
     let depth = |name| report.discovery(name).map(|found| found.path.len());
     let witnesses = setup.witnesses.iter().map(|witness| (witness.name, depth(witness.name))).collect();
     Ok(SearchResult { setup, violation: violation.transpose()?, witnesses, report })
@@ -109,13 +137,17 @@ fn failure(error: &Error, plan: &Plan) -> Failure {
             Failure::data(error.to_string())
         }
         Error::Checkpoint(..) | Error::Cluster(_) | Error::Spill(..) => Failure::io(error.to_string()),
+        Error::NotDead(_) if plan.cluster.is_some() => Failure::usage(
+            "the core reacts to a message that the search has dropped, so its result is void: search without --hosts",
+        ),
         _ => failed(error),
     }
 }
 
 fn planned<'a>(model: &'a RaftModel, plan: &'a Plan) -> Explorer<'a, RaftModel> {
-    let symmetry = !plan.without_symmetry && is_symmetric(model);
-    let reductions = if model.setup().bounds.unreduced { Reductions::default() } else { plan.reductions };
+    let is_unreduced = model.setup().bounds.unreduced;
+    let symmetry = !plan.without_symmetry && !is_unreduced && is_symmetric(model);
+    let reductions = if is_unreduced { Reductions::default() } else { plan.reductions };
     let asked = explore(model).threads(plan.threads.max(1)).mode(plan.mode).reductions(reductions);
     let asked = asked.symmetry(symmetry).interrupt(plan.interrupt.as_deref().unwrap_or(&INTERRUPTED));
     let asked = plan.max_states.into_iter().fold(asked, Explorer::max_states);

@@ -7,13 +7,13 @@ use std::sync::atomic::Ordering;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use raftlab_explorer::{Coverage, Limit, Progress, Report};
+use raftlab_explorer::{Coverage, Limit, Progress, Reductions, Report};
 use raftlab_model::{Kind, Property, RaftModel, Setup, panic_message};
 use raftlab_units::Failure;
 use raftlab_units::format::float;
 use stateright::{Checker, HasDiscoveries, Model, UniformChooser};
 
-use super::{Engine, INTERRUPTED, Plan, SearchResult, Violation, Watch, failed};
+use super::{Engine, INTERRUPTED, Plan, SearchResult, Violation, Watch, explorer, failed};
 use crate::memory;
 
 /// Maximum time between two checks of the progress and the limits.
@@ -21,7 +21,35 @@ const LOOK: Duration = Duration::from_millis(20);
 
 /// Searches the world of `setup`.
 pub(super) fn search(setup: Setup, plan: &Plan, watch: Watch) -> Result<SearchResult, Failure> {
-    let model = RaftModel::new(Setup { only_changes: plan.engine == Engine::StaterightSimulation, ..setup });
+    let (setup, dropped_pairs) = if plan.engine == Engine::StaterightSimulation {
+        (Setup { only_changes: true, remove_dead: false, ..setup }, 0)
+    } else {
+        with_tested_drops(setup, plan)?
+    };
+    let mut result = spawn(RaftModel::new(setup), plan, watch)?;
+    result.report.dropped_pairs = dropped_pairs;
+    Ok(result)
+}
+
+/// Returns a setup that drops only messages which the core really ignores, and the number of cases that were tested.
+/// stateright cannot test that, so the explorer searches the world first, in a small part of the time.
+fn with_tested_drops(setup: Setup, plan: &Plan) -> Result<(Setup, u64), Failure> {
+    if !setup.removes_dead() {
+        return Ok((setup, 0));
+    }
+
+    let plan = Plan { engine: Engine::Explorer, reductions: Reductions::NONE, ..plan.clone() };
+    let tested = explorer::search(setup.clone(), &plan, &|_| ())?;
+    if tested.is_complete() {
+        Ok((tested.setup, tested.report.dropped_pairs))
+    } else if tested.violation.is_some() {
+        Ok((tested.setup, 0))
+    } else {
+        Ok((Setup { remove_dead: false, ..setup }, 0))
+    }
+}
+
+fn spawn(model: RaftModel, plan: &Plan, watch: Watch) -> Result<SearchResult, Failure> {
     let builder = model.checker().finish_when(HasDiscoveries::AnyFailures).threads(plan.threads.max(1));
     match plan.engine {
         Engine::StaterightDfs => drive(builder.spawn_dfs(), plan, watch),

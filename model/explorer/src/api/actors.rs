@@ -18,7 +18,7 @@ use crate::api::{growth, trace};
 use crate::compile::inbox::Ignored;
 use crate::compile::machine::Machine;
 use crate::compile::property::Properties;
-use crate::compile::typed::TypedModel;
+use crate::compile::typed::{DroppedTest, TypedModel};
 use crate::platform::Instant;
 use crate::search::Search;
 use crate::search::result::Numbered;
@@ -151,17 +151,26 @@ impl<S: System> Explorer<'_, S> {
     fn exhaust(&self, model: &TypedModel<Erased<S>>) -> Result<Report<S>, Error> {
         let (machine, reductions) = (model.machine(), model.tables.reductions);
         let (mut numbered, mut premise_pairs) = (search(&self.settings, machine)?, (0, 0));
+        let threads = self.settings.threads;
+        let began = Instant::now();
+        // A search that has run out of time or memory, or was interrupted, must end at once.
+        let must_end = matches!(numbered.limit, Some(Limit::Time | Limit::Memory | Limit::Interrupt));
+        let dropped = if must_end { DroppedTest::new() } else { model.test_dropped(threads) };
         if numbered.limit.is_none() {
-            let began = Instant::now();
-            premise_pairs = model.audit_other_terms(numbered.progress.states, self.settings.threads);
-            model.tables.error().map_or(Ok(()), Err)?;
-            numbered.progress.elapsed += began.elapsed();
+            premise_pairs = model.audit_other_terms(numbered.progress.states, threads, dropped.replies);
+        }
+        numbered.progress.elapsed += began.elapsed();
+        // A violation is real even if a reduction is wrong, but there may be a shorter one.
+        let wrong_reduction = model.tables.error().or(dropped.error);
+        let is_exhaustive = wrong_reduction.is_none();
+        if let Some(error) = wrong_reduction.filter(|_| numbered.limit != Some(Limit::Violation)) {
+            return Err(error);
         }
         let mut discoveries = Vec::new();
         for found in &numbered.discoveries {
             let path = machine.follow(&found.hops)?;
             let mut discovery = found.with_path::<S>(&machine.properties, model.actions(&path));
-            discovery.is_shortest &= !reductions.any();
+            discovery.is_shortest &= !reductions.any() && is_exhaustive;
             if !reductions.any() {
                 model.confirm(found, &discovery.path)?;
             } else if discovery.is_violation {
@@ -175,7 +184,8 @@ impl<S: System> Explorer<'_, S> {
             }
             Ok(())
         })?;
-        Ok(Report { reductions, premise_pairs, ..numbered.report(&machine.properties, discoveries) })
+        let report = numbered.report(&machine.properties, discoveries);
+        Ok(Report { reductions, premise_pairs, dropped_pairs: dropped.pairs, ..report })
     }
 
     /// Searches without reductions for the violation of a property, or for a panic, near the path on which a reduced

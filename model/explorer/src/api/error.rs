@@ -84,8 +84,8 @@ pub enum Error {
     /// The [view](crate::Node::view) of a node is incomplete.
     #[error("`Node::view` leaves out something that matters later, so that states would be missed: {0}")]
     View(String),
-    /// [`Node::is_dead`](crate::Node::is_dead) is wrong.
-    #[error("`Node::is_dead` returned true for a message that has an effect later: {0}")]
+    /// [`Node::is_dead`](crate::Node::is_dead) or [`System::is_dead`](crate::System::is_dead) is wrong.
+    #[error("`is_dead` returned true for a message that has an effect later: {0}")]
     NotDead(String),
     /// The system's symmetries are wrong: permuted actors do not behave like the original ones.
     #[error("the declared symmetry is wrong: {0}")]

@@ -55,9 +55,11 @@ pub struct Reductions {
 /// 4. It makes no difference whether it has [entered](Terms::enter) that term before the message arrives.
 /// 5. A message of an earlier term changes no actor. A reply to it at most makes its receiver enter a term.
 ///
-/// The first two are checked at every step. The others are about steps that the search leaves out. They are checked
-/// after it, on pairs of an actor state and a message of another term: on all pairs in a small search, and on a sample
-/// for each actor state in a large one. [`Report::premise_pairs`](crate::Report::premise_pairs) has the counts. A broken
+/// The first two are checked at every step. The others are about steps that the search leaves out, and are checked
+/// after it. That a dropped message changes no actor is checked in every case, like [`System::is_dead`]. The rest is
+/// checked on pairs of an actor state and a message of another term: on all pairs in a small search, and on a sample
+/// for each actor state in a large one.
+/// [`Report::premise_pairs`](crate::Report::premise_pairs) has the counts. A broken
 /// premise ends the search with [`Error::NotOrdered`](crate::Error::NotOrdered), and so does a property of steps or
 /// messages that such a pair violates.
 ///

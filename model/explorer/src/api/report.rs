@@ -231,6 +231,9 @@ pub struct Report<S: Explorable> {
     /// Number of pairs of an actor state and a message of another term on which the premises of
     /// [term order](crate::Terms) were checked, and the number of all such pairs. 0 unless such a search is complete.
     pub premise_pairs: (u64, u64),
+    /// Number of pairs of an actor state and a [dropped message](System::is_dead) that were tested. If several processes
+    /// share the search, each tests only the messages and steps that it has seen itself.
+    pub dropped_pairs: u64,
     /// Depth of the deepest state, in steps.
     pub depth: u32,
     /// Reason why the exploration ended early, or `None` if it visited every state.

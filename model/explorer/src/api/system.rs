@@ -174,12 +174,33 @@ pub trait System: Sync {
     ///
     /// Dead messages are removed from unordered networks, which merges states that differ only in them. By default no
     /// message is dead.
+    ///
+    /// The explorer does not trust this method. After the search, it delivers each removed message to the state in
+    /// which it was removed, and to all later states of the receiver. If one has an effect, and no violation was found,
+    /// the result is [`Error::NotDead`].
     fn is_dead(&self, _receiver: Id, _state: &State<Self>, _sender: Id, _message: &Msg<Self>) -> bool {
         false
     }
 
     /// Returns whether [`System::is_dead`] can return true.
     fn removes_dead(&self) -> bool {
+        false
+    }
+
+    /// Lets a system speed up the test of dropped messages. Returns true if none of the `messages` changes the receiver,
+    /// and it sends nothing, except to tell its term to the sender of a message that [term order](Terms) drops.
+    ///
+    /// If this returns false, as it does by default, the explorer delivers them one by one.
+    fn ignores_all(&self, _receiver: Id, _state: &State<Self>, _messages: &[&Envelope<Msg<Self>>]) -> bool {
+        false
+    }
+
+    /// Tells the system that a message was removed as dead, but has an effect on a receiver in this state.
+    fn note_not_dead(&self, _state: &State<Self>, _message: &Envelope<Msg<Self>>) {}
+
+    /// Returns whether the system tests [`System::is_dead`] in [`System::audit`] and [`System::corrects_dead`], so that
+    /// the explorer need not.
+    fn tests_dead_itself(&self) -> bool {
         false
     }
 

@@ -53,7 +53,7 @@ pub(crate) struct KnownLocal {
     pub findings: u32,
     /// Id of this state's `Reaction` to each incoming message, indexed by `KnownEnvelope::ordinal`.
     pub on_arrival: Lanes,
-    /// Messages that the actor ignores from this state on, as a bit set indexed by `KnownEnvelope::ordinal`.
+    /// Messages that were dropped as dead in this state, as a bit set indexed by `KnownEnvelope::ordinal`.
     pub dead: Lanes,
     /// Messages whose bit in `dead` is already computed, as a bit set with the same indexes.
     pub dead_known: Lanes,

@@ -20,6 +20,7 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 
 use dashmap::DashMap;
+use parking_lot::Mutex;
 use stateright::actor::{Id, LossyNetwork};
 
 use self::cell::Arrivals;
@@ -164,6 +165,9 @@ pub(crate) struct Tables {
     pub replies: Interner<Box<[(u32, u32)]>>,
     /// Results of [`Code::enter_term`], by its arguments.
     entered: DashMap<(u32, u64), (u32, u32)>,
+    /// Numbers of the actor states before and after each step of an actor, for the test of dropped messages. Empty if no
+    /// message can be dropped.
+    pub local_steps: Mutex<Vec<(u32, u32)>>,
     pub effects: Interner<Effect>,
     /// Number of actor states, messages and global states created so far. Records the creation order for checkpoints.
     created: AtomicU32,
@@ -229,6 +233,7 @@ impl Tables {
             send_only: Interner::new(),
             replies: Interner::new(),
             entered: DashMap::default(),
+            local_steps: Mutex::default(),
             effects: Interner::new(),
             created: AtomicU32::new(0),
             globals: Interner::new(),
@@ -250,6 +255,13 @@ impl Tables {
 
     pub fn record_error(&self, error: Error) {
         self.error.get_or_init(|| error);
+    }
+
+    /// Records that one step leads from the actor state `before` to `after`.
+    pub fn record_step(&self, before: u32, after: u32) {
+        if self.removes_dead && before != after {
+            self.local_steps.lock().push((before, after));
+        }
     }
 
     /// Returns the place of the next actor state, message or global state in the order of creation.

@@ -6,6 +6,7 @@
 
 mod audit;
 mod direct;
+mod dropped;
 mod state_builder;
 mod term_order;
 
@@ -14,6 +15,7 @@ use std::sync::{Arc, OnceLock};
 
 use stateright::actor::{ActorModelAction, Envelope, Id, Network};
 
+pub(crate) use self::dropped::DroppedTest;
 use self::state_builder::StateBuilder;
 use crate::api::error::Error;
 use crate::api::explorer::Fairness;
@@ -455,6 +457,7 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
                 let findings = sent.iter().map(|&at| tables.envelopes.get(at).findings);
                 reaction.findings |= findings.fold(tables.locals.get(local).findings, |all, one| all | one);
                 reaction.changes_actor = local != number;
+                tables.record_step(number, local);
                 let (sends, to_self, undeliverable) = tables.sorted(actor, &sent);
                 reaction.effect = tables.effect(event, (reaction.cause, news), sent, undeliverable);
                 reaction.sends = sends;

@@ -98,6 +98,7 @@ impl Numbered {
             symmetry: self.symmetry,
             reductions: Reductions::NONE,
             premise_pairs: (0, 0),
+            dropped_pairs: 0,
             depth: self.depth,
             limit: self.limit,
             discoveries,

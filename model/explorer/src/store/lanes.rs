@@ -44,6 +44,12 @@ impl Lanes {
         self.place(at).load(Ordering::Acquire)
     }
 
+    /// Returns the same as [`Lanes::bits`], but never allocates.
+    pub fn peek(&self, at: u32) -> u32 {
+        let lane = (at + (1 << FIRST)).ilog2() - FIRST;
+        if self.0[lane as usize].get().is_some() { self.bits(at) } else { 0 }
+    }
+
     /// Adds bits to the word in a slot.
     pub fn add(&self, at: u32, bits: u32) {
         self.place(at).fetch_or(bits, Ordering::AcqRel);

@@ -36,7 +36,8 @@ impl ServerActor {
         if !is_changed && matches!(event, Event::Deliver { .. }) {
             return;
         }
-        let (was, now) = (self.armed(state), self.armed(&after));
+        let was = self.armed(state);
+        let now = if is_changed { self.armed(&after) } else { was.clone() };
         let fired = |tick: &Tick| *event == Event::Tick(*tick);
         for tick in now.iter().filter(|tick| !was.contains(tick) || fired(tick)) {
             out.set_timer(*tick, model_timeout());

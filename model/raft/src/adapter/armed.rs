@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use raftlab_core::{Durable, Entry, Index, Membership, NodeId, Payload, Rule, Standing, Timer, Write};
 
-use super::ServerActor;
+use super::{ServerActor, shortcuts};
 use crate::event::{Fault, Reconfiguration, Tick};
 use crate::host_bug::HostBug;
 use crate::server::{Clock, Group, Server};
@@ -82,15 +82,15 @@ impl ServerActor {
         entries.iter().enumerate().filter(is_first).map(|(_, entry)| entry.id.index).collect()
     }
 
-    /// Returns the configuration changes that a leader would accept now. With `bounds.unreduced`, also returns those
-    /// that the server would refuse, even if it is not the leader.
+    /// Returns the configuration changes that the core accepts now. With `bounds.unreduced`, also returns those that it
+    /// refuses.
     ///
-    /// A removed server rejoins only in an unreduced world. The leader starts with fresh progress for it, and old
-    /// replies that count as dead can take effect again (see `dead.rs`).
-    fn changes<'a>(&'a self, server: &'a Server) -> impl Iterator<Item = Reconfiguration> + 'a {
+    /// A removed server rejoins only in an unreduced world. The leader starts with fresh progress for it, so old
+    /// replies can take effect again, and none of them could be dropped (see `dead.rs`).
+    fn changes(&self, server: &Server) -> impl Iterator<Item = Reconfiguration> {
         let raft = server.raft();
         let asks_all = self.bounds.unreduced;
-        let may = self.bounds.max_config_changes > 0 && (raft.is_leader() || asks_all);
+        let may = self.bounds.max_config_changes > 0;
         let was_removed = |id: NodeId| {
             !self.bounds.unreduced
                 && raft.membership().standing(id) == Standing::NonMember
@@ -100,13 +100,20 @@ impl ServerActor {
         let all = self.bounds.ids().filter(move |id| may && !was_removed(*id));
         let all = all.flat_map(Reconfiguration::all_of);
         // In a cluster of two, keeping one server equals removing the other. Offer only one of the two changes.
+        let members = self.bounds.ids().filter(|id| raft.membership().standing(*id) != Standing::NonMember);
+        let has_three_members = may && members.count() > 2;
         let named_once = |requested: &Reconfiguration| {
             !matches!(requested, Reconfiguration::KeepOnly(_))
+                || has_three_members
                 || self.way == Some(Weakening::Rule(Rule::OneServerAtATime))
         };
-        let is_possible =
-            move |requested: &Reconfiguration| asks_all || raft.check_change(&requested.change()).is_ok();
-        all.filter(named_once).filter(is_possible)
+        let is_possible = |requested: &Reconfiguration| raft.check_change(&requested.change()).is_ok();
+        let (mut offered, refused): (Vec<_>, Vec<_>) = all.filter(named_once).partition(is_possible);
+        // `check_change` only predicts what the core does with a request.
+        if asks_all || !shortcuts::refuses_all(server, &refused) {
+            offered.extend(refused);
+        }
+        offered.into_iter()
     }
 
     /// Returns the faults that can happen to the server now.

@@ -111,6 +111,27 @@ impl Tables {
         word.is_some_and(|word| word >> (ordinal % u32::BITS) & 1 == 1)
     }
 
+    /// Records that the message `envelope` is dropped while its receiver is in the state `local`.
+    pub fn record_dropped(&self, local: u32, envelope: u32) {
+        let ordinal = self.envelopes.get(envelope).ordinal;
+        let word = ordinal / u32::BITS;
+        let bit = 1 << (ordinal % u32::BITS);
+        let dead = &self.locals.get(local).dead;
+        // Most messages are dropped many times, and threads share a word faster if they only read it.
+        if dead.bits(word) & bit == 0 {
+            dead.add(word, bit);
+        }
+    }
+
+    /// Returns the numbers of the messages that were dropped while their receiver was in the state `local`.
+    pub fn dropped_at(&self, local: u32) -> Vec<u32> {
+        let receiver = self.locals.get(local);
+        let count =
+            if self.removes_dead { self.arrivals[receiver.actor].count.load(Ordering::Relaxed) } else { 0 };
+        let words: Vec<u32> = (0..count.div_ceil(u32::BITS)).map(|word| receiver.dead.peek(word)).collect();
+        self.unpacked(receiver.actor, &words).collect()
+    }
+
     /// Sets a bit in `words` for each message of `bundle`, a group of messages to one actor. The result is a mask for
     /// [`Machine::is_redundant`].
     pub fn mask(&self, words: &mut Vec<u32>, bundle: u32) {
@@ -266,7 +287,7 @@ impl Machine<'_> {
         let unknown = wanted & !receiver.dead_known.bits(at);
         if unknown != 0 {
             let messages = &self.arrivals[receiver.actor];
-            let is_dead = |bit: &u32| self.is_dead(local, messages.message(at * u32::BITS + bit));
+            let is_dead = |bit: &u32| self.code.is_dead(local, messages.message(at * u32::BITS + bit));
             let found = bits(unknown).filter(is_dead).fold(0, |word, bit| word | 1 << bit);
             receiver.dead.add(at, found);
             receiver.dead_known.add(at, unknown);
@@ -274,8 +295,13 @@ impl Machine<'_> {
         receiver.dead.bits(at)
     }
 
+    /// Returns whether a message to an actor in state `local` is dead. The caller drops it then, so this is recorded.
     fn is_dead(&self, local: u32, envelope: u32) -> bool {
-        self.removes_dead && self.code.is_dead(local, envelope)
+        let is_dead = self.removes_dead && self.code.is_dead(local, envelope);
+        if is_dead {
+            self.record_dropped(local, envelope);
+        }
+        is_dead
     }
 
     /// Returns `messages` without those that an actor in state `local` ignores, now and forever.

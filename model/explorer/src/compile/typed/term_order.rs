@@ -80,6 +80,7 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         let of_step =
             is_changed.then(|| self.properties.of_step(Id::from(after.actor), &before.state, &after.state));
         let local = self.local_number(after, Origin::Reaction(number, Event::Enter(term)));
+        self.tables.record_step(number, local);
         (local, of_step.unwrap_or(0) | self.tables.locals.get(local).findings)
     }
 
@@ -114,8 +115,14 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
     }
 
     /// Checks premises 3 to 5, after a search of this many `states`. Returns the number of pairs of an actor state and a
-    /// message that it has checked, and the number of all pairs.
-    pub fn audit_other_terms(&self, states: u64, threads: usize) -> (u64, u64) {
+    /// message that it has checked, and the number of all pairs. `known_replies` are replies to messages of earlier
+    /// terms that the test of dropped messages has found.
+    pub fn audit_other_terms(
+        &self,
+        states: u64,
+        threads: usize,
+        known_replies: Vec<Envelope<Msg<S>>>,
+    ) -> (u64, u64) {
         let Some(terms) = self.terms() else { return (0, 0) };
         // With symmetry, one of the states that are equal up to renaming is enough, if it meets all renamed messages.
         let lowest_key = |number| (self.tables.locals.get(number).keys.iter().min().copied(), number);
@@ -133,7 +140,10 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         let size_min = if self.tables.reductions.all_premises { usize::MAX } else { SAMPLE_MIN };
         let (size, counts) = (size_min.max(pairs / locals.len().max(1)), Default::default());
         let sample = Sample { locals, size, threads, counts };
-        let replies = self.audit_pairs(&sample, &messages, Sent::InSearch);
+        let mut replies = self.audit_pairs(&sample, &messages, Sent::InSearch);
+        for reply in known_replies {
+            replies.insert((terms.of_message(&reply.msg), content_hash(Domain::Envelope, &reply)), reply);
+        }
         self.audit_pairs(&sample, &replies, Sent::AsReply);
         sample.counts.map(AtomicU64::into_inner).into()
     }
@@ -179,6 +189,18 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
             let others: Vec<_> = parts.map(|part| scope.spawn(|| audit_all(part))).collect();
             let others = others.into_iter().flat_map(|thread| thread.join().expect("panics are caught"));
             audit_all(own_part).into_iter().chain(others).collect()
+        })
+    }
+
+    /// Checks premise 5 for a message that the search has dropped, and returns the replies.
+    pub(super) fn audit_outdated(
+        &self,
+        local: &Local<S>,
+        envelope: &Envelope<Msg<S>>,
+    ) -> Vec<Envelope<Msg<S>>> {
+        catch(|| self.audit_earlier(local, envelope, Sent::InSearch)).unwrap_or_else(|panic| {
+            self.record_disorder("an actor panics at a message of another term", &panic);
+            Vec::new()
         })
     }
 
@@ -242,7 +264,7 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
     }
 
     /// Returns the result of a delivery, whatever the terms are.
-    fn delivered(&self, local: &Local<S>, envelope: &Envelope<Msg<S>>) -> Transition<S> {
+    pub(super) fn delivered(&self, local: &Local<S>, envelope: &Envelope<Msg<S>>) -> Transition<S> {
         // The number of the message is not read.
         local
             .react(self.system, Event::Deliver(0), Some(envelope))

@@ -42,6 +42,8 @@ impl Machine<'_> {
         to.put_all(creations.into_iter().map(|(_, creation)| creation))?;
         let cells = (0..self.cells.len()).map(|at| (at, self.cells.get(at)));
         to.put_all(cells.map(|(at, cell)| (at, cell.local, self.messages(cell).into_vec())))?;
+        to.put_all((0..self.locals.len()).map(|local| (local, self.dropped_at(local))))?;
+        to.put_all(self.local_steps.lock().iter().copied())?;
         to.put(&[self.locals.len(), self.envelopes.len(), self.globals.len(), self.cells.len()])
     }
 
@@ -53,6 +55,13 @@ impl Machine<'_> {
             self.cells.number_from(number);
             (self.cell(local, &inbox) == number).then_some(()).ok_or_else(changed)
         })?;
+        // The test of dropped messages must also cover the part of the search before the checkpoint.
+        from.get_each(|(local, dropped): (u32, Vec<u32>)| {
+            for envelope in dropped {
+                self.record_dropped(local, envelope);
+            }
+        })?;
+        from.get_each(|(before, after): (u32, u32)| self.record_step(before, after))?;
         let [locals, envelopes, globals, cells] = from.get()?;
         self.locals.number_from(locals);
         self.envelopes.number_from(envelopes);

@@ -1,0 +1,64 @@
+//! The lines below a verdict that say what the reductions assume about the core, and how much of that was tested.
+
+use std::collections::BTreeMap;
+
+use raftlab_checker::search::{Assumption, SearchResult};
+use raftlab_cli::console::wrap_words;
+use raftlab_units::format::grouped;
+use raftlab_viewer::Verdict;
+
+/// Returns the lines for the common verdict of these searches. Only `VERIFIED` has any, because no other verdict
+/// depends on a premise.
+pub(super) fn lines(verdict: Verdict, results: &[&SearchResult]) -> Vec<String> {
+    if verdict != Verdict::Verified {
+        return Vec::new();
+    }
+
+    let mut lines = Vec::new();
+    let dropped: u64 = results.iter().map(|result| result.report.dropped_pairs).sum();
+    if dropped > 0 {
+        let text = format!("no dropped message changes its receiver ({} cases)", grouped(dropped));
+        lines.push(format!("tested  {}", wrap_words(&text, 8)));
+    }
+
+    let mut assuming = BTreeMap::<Assumption, Vec<&SearchResult>>::new();
+    for &result in results {
+        for assumption in result.assumptions() {
+            assuming.entry(assumption).or_default().push(result);
+        }
+    }
+    for (assumption, worlds) in assuming {
+        let (label, text) = describe(assumption, &worlds);
+        let place = match worlds.len() {
+            _ if results.len() == 1 => String::new(),
+            1 => " (1 world)".to_string(),
+            count => format!(" ({count} worlds)"),
+        };
+        lines.push(format!("{label} {}", wrap_words(&(text + &place), 8)));
+    }
+    lines
+}
+
+/// Returns the label of the line for an assumption of these searches, and its text.
+fn describe(assumption: Assumption, results: &[&SearchResult]) -> (&'static str, String) {
+    let sampled = |text: &str| ("sampled", text.to_string());
+    let assumed = |text: &str| ("assumed", text.to_string());
+
+    match assumption {
+        Assumption::TermOrder => {
+            let tested: u64 = results.iter().map(|result| result.report.premise_pairs.0).sum();
+            let all: u64 = results.iter().map(|result| result.report.premise_pairs.1).sum();
+            let cases = format!("{} of {} cases", grouped(tested), grouped(all));
+            sampled(&format!("the premises of term order: {cases}"))
+        }
+        Assumption::Symmetry => sampled("symmetry: the core treats all server names alike"),
+        Assumption::DroppedMessages => {
+            sampled("dropped messages: each process has tested only the steps that it took itself")
+        }
+        Assumption::EventsWait => sampled(
+            "a follower's events can wait for its disk: tested one at a time, not several in one write",
+        ),
+        Assumption::NoReturn => assumed("no removed server is added again"),
+        Assumption::RetriesTogether => assumed("a leader retries all its followers at the same moment"),
+    }
+}

@@ -1,0 +1,256 @@
+//! Tests that the messages which a search has dropped really have no effect.
+//!
+//! The search records each message that it drops, and the state of the receiver at that moment. It also records which
+//! actor state leads to which. Afterwards, each dropped message is delivered to that state, and to all that follow it.
+//!
+//! This test is complete. Take an execution, and its first step in which a dropped message has an effect. The search
+//! has taken all steps before that one, so it has recorded the message and the receiver's way from there.
+//!
+//! With symmetry, the search may take one step of that way under some names, and the next under others. So the test
+//! works on *orbits*, the sets of actor states that are equal up to renaming, and renames the messages along the way.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+use stateright::actor::{Envelope, Id};
+
+use super::TypedModel;
+use crate::api::error::Error;
+use crate::api::symmetry::Permutation;
+use crate::api::system::{Action, Msg, System};
+use crate::panics::catch;
+
+/// Result of the test.
+pub(crate) struct DroppedTest<S: System + ?Sized> {
+    /// Number of pairs of an actor state and a dropped message that were tested.
+    pub pairs: u64,
+    /// Error about a dead message that has an effect, if there is one.
+    pub error: Option<Error>,
+    /// Replies to the messages that term order has dropped. Its premises allow them, if they only tell a term.
+    pub replies: Vec<Envelope<Msg<S>>>,
+}
+
+/// The symmetry group, with each permutation replaced by its index.
+struct Group {
+    /// Index of "first `a`, then `b`" at `[a][b]`.
+    products: Vec<Vec<usize>>,
+    inverses: Vec<usize>,
+}
+
+/// All messages of the search under all names.
+struct Messages<S: System + ?Sized> {
+    envelopes: Vec<Envelope<Msg<S>>>,
+    /// Index in `envelopes`, by content hash.
+    indexes: HashMap<u128, usize>,
+    /// Index of a renamed message, at `[message][permutation]`.
+    renamed: Vec<Vec<usize>>,
+}
+
+/// Actor states that are equal up to renaming.
+struct Orbit {
+    /// Number of the actor state that stands for all of them. Messages are given under its names.
+    representative: u32,
+    /// Orbits that one step leads to, each with the permutation that translates to the names of its representative.
+    next: BTreeSet<(usize, usize)>,
+    /// Bit set of the messages that were dropped in this orbit, or on a way to it.
+    dropped: Vec<u64>,
+}
+
+/// Place of an actor state in its orbit.
+#[derive(Clone, Copy)]
+struct Member {
+    orbit: usize,
+    /// Permutation that turns the actor state into the representative.
+    to_representative: usize,
+}
+
+impl<S: System + ?Sized> TypedModel<'_, S> {
+    /// Delivers each dropped message to the state of its receiver in which it was dropped, and to all later ones.
+    pub fn test_dropped(&self, threads: usize) -> DroppedTest<S> {
+        let mut result = DroppedTest::new();
+        if !self.tables.removes_dead || self.system.tests_dead_itself() {
+            return result;
+        }
+
+        let group = Group::new(&self.tables.group);
+        let messages = self.all_renamed_messages(&group);
+        let (mut orbits, members) = self.orbits(&group);
+        self.spread_dropped(&mut orbits, &members, &messages);
+
+        let test_all = |part: &[Orbit]| {
+            let mut result = DroppedTest::new();
+            for orbit in part {
+                let dropped: Vec<_> = orbit.messages().map(|index| &messages.envelopes[index]).collect();
+                self.test_state(orbit.representative, &dropped, &mut result);
+            }
+            result
+        };
+        let mut parts = orbits.chunks(orbits.len().div_ceil(threads).max(1));
+        let first_part = parts.next().unwrap_or_default();
+        std::thread::scope(|scope| {
+            let others: Vec<_> = parts.map(|part| scope.spawn(|| test_all(part))).collect();
+            result.merge(test_all(first_part));
+            for thread in others {
+                result.merge(thread.join().expect("panics are caught"));
+            }
+        });
+        result
+    }
+
+    fn all_renamed_messages(&self, group: &Group) -> Messages<S> {
+        let mut envelopes = Vec::new();
+        let mut indexes = HashMap::new();
+        let mut renamed = Vec::new();
+
+        for number in 0..self.tables.envelopes.len() {
+            let keys = &self.tables.envelopes.get(number).keys;
+            if indexes.contains_key(&keys[0]) {
+                continue;
+            }
+
+            // Different permutations can give the same message, so keep the first for each.
+            let mut permutations = Vec::new();
+            for (by, key) in keys.iter().enumerate() {
+                indexes.entry(*key).or_insert_with(|| {
+                    envelopes.push(self.permuted_envelope(self.envelope(number), &self.tables.group[by]));
+                    permutations.push(by);
+                    envelopes.len() - 1
+                });
+            }
+            for by in permutations {
+                renamed.push(group.products[by].iter().map(|product| indexes[&keys[*product]]).collect());
+            }
+        }
+        Messages { envelopes, indexes, renamed }
+    }
+
+    /// Returns the orbits with the steps between them, and the place of each actor state by its number.
+    fn orbits(&self, group: &Group) -> (Vec<Orbit>, Vec<Member>) {
+        let tables = &self.tables;
+        let mut orbits: Vec<Orbit> = Vec::new();
+        let mut by_lowest_key = HashMap::new();
+        let mut members = Vec::new();
+
+        for number in 0..tables.locals.len() {
+            let keys = &tables.locals.get(number).keys;
+            let orbit = *by_lowest_key.entry(keys.iter().min()).or_insert_with(|| {
+                // A renaming that leaves the state as it is may still turn one dropped message into another.
+                let keeps_state = (1..keys.len()).filter(|by| keys[*by] == keys[0]);
+                let next = keeps_state.map(|by| (orbits.len(), by)).collect();
+                orbits.push(Orbit { representative: number, next, dropped: Vec::new() });
+                orbits.len() - 1
+            });
+
+            let wanted = tables.locals.key(orbits[orbit].representative);
+            let to_representative = keys.iter().position(|key| *key == wanted);
+            if to_representative.is_none() {
+                tables.record_error(Error::NotSymmetric("renaming an actor state loses a part of it".into()));
+            }
+            members.push(Member { orbit, to_representative: to_representative.unwrap_or(0) });
+        }
+
+        for &(before, after) in tables.local_steps.lock().iter() {
+            let before = members[before as usize];
+            let after = members[after as usize];
+            let by = group.products[group.inverses[before.to_representative]][after.to_representative];
+            orbits[before.orbit].next.insert((after.orbit, by));
+        }
+        (orbits, members)
+    }
+
+    /// Adds each dropped message to the orbit in which it was dropped, and to all that follow it.
+    fn spread_dropped(&self, orbits: &mut [Orbit], members: &[Member], messages: &Messages<S>) {
+        let next: Vec<Vec<_>> = orbits.iter().map(|orbit| orbit.next.iter().copied().collect()).collect();
+        let mut pending = Vec::new();
+
+        for (number, member) in (0..).zip(members) {
+            for envelope in self.tables.dropped_at(number) {
+                let message = messages.indexes[&self.tables.envelopes.key(envelope)];
+                pending.push((member.orbit, messages.renamed[message][member.to_representative]));
+            }
+            while let Some((orbit, message)) = pending.pop() {
+                if orbits[orbit].insert(message) {
+                    let renamed = &messages.renamed[message];
+                    pending.extend(next[orbit].iter().map(|&(later, by)| (later, renamed[by])));
+                }
+            }
+        }
+    }
+
+    /// Tests one actor state with the messages that were dropped on the ways to it.
+    fn test_state(&self, number: u32, dropped: &[&Envelope<Msg<S>>], result: &mut DroppedTest<S>) {
+        let local = self.local(number);
+        result.pairs += dropped.len() as u64;
+
+        let ignores_all = || self.system.ignores_all(Id::from(local.actor), &local.state, dropped);
+        if dropped.is_empty() || catch(ignores_all) == Ok(true) {
+            return;
+        }
+
+        for &envelope in dropped {
+            if self.is_outdated(local, &envelope.msg) {
+                result.replies.extend(self.audit_outdated(local, envelope));
+                continue;
+            }
+
+            let delivery = catch(|| self.delivered(local, envelope));
+            if delivery.is_ok_and(|(after, sent)| after == *local && sent.is_empty()) {
+                continue;
+            }
+            self.system.note_not_dead(&local.state, envelope);
+            result.error.get_or_insert_with(|| {
+                let Envelope { src, dst, msg } = envelope.clone();
+                let (_, action) = self.system.describe(&Action::<S>::Deliver { src, dst, msg });
+                Error::NotDead(format!("{action}\n  receiver: {:?}", local.state))
+            });
+        }
+    }
+}
+
+impl<S: System + ?Sized> DroppedTest<S> {
+    /// Returns the result of testing nothing.
+    pub fn new() -> DroppedTest<S> {
+        DroppedTest { pairs: 0, error: None, replies: Vec::new() }
+    }
+
+    fn merge(&mut self, other: DroppedTest<S>) {
+        self.pairs += other.pairs;
+        self.error = self.error.take().or(other.error);
+        self.replies.extend(other.replies);
+    }
+}
+
+impl Group {
+    fn new(permutations: &[Permutation]) -> Group {
+        let indexes: BTreeMap<_, _> = permutations.iter().zip(0..).collect();
+        let products_of =
+            |first: &Permutation| permutations.iter().map(|second| indexes[&first.then(second)]).collect();
+
+        Group {
+            products: permutations.iter().map(products_of).collect(),
+            inverses: permutations.iter().map(|by| indexes[&by.inverse()]).collect(),
+        }
+    }
+}
+
+impl Orbit {
+    /// Adds a dropped message. Returns whether it is new.
+    fn insert(&mut self, message: usize) -> bool {
+        let word = message / 64;
+        let bit = 1 << (message % 64);
+        if word >= self.dropped.len() {
+            self.dropped.resize(word + 1, 0);
+        }
+
+        let is_new = self.dropped[word] & bit == 0;
+        self.dropped[word] |= bit;
+        is_new
+    }
+
+    /// Returns the indexes of the dropped messages.
+    fn messages(&self) -> impl Iterator<Item = usize> {
+        let words = self.dropped.iter().enumerate().filter(|(_, word)| **word != 0);
+        words.flat_map(|(index, word)| {
+            (0..64).filter(move |bit| word >> bit & 1 == 1).map(move |bit| index * 64 + bit)
+        })
+    }
+}

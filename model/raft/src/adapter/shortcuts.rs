@@ -1,0 +1,95 @@
+//! Tests of the real core that decide whether the model may leave out a step.
+//!
+//! A correct core ignores many inputs, and the model is much smaller without them. But the core may be wrong. So the
+//! model tries each such input on a copy of the server, and leaves it out only if nothing comes of it.
+
+use raftlab_core::{Body, Driver, Effects, Input, Message, NodeId, Output, Time};
+use raftlab_explorer::catch_panic;
+
+use super::host::Step;
+use super::{ServerActor, StepOutput};
+use crate::event::{Event, Reconfiguration, Tick};
+use crate::server::{Group, Server};
+
+impl ServerActor {
+    /// Returns true if none of the messages changes `server`, and it sends nothing but `NewerTerm` in reply to requests.
+    /// False means that the caller must try each with [`react`](ServerActor::react), which takes much longer.
+    pub(crate) fn ignores_all<'m>(
+        &self,
+        server: &Server,
+        messages: impl Iterator<Item = (NodeId, &'m Message)>,
+    ) -> bool {
+        // A faulty host may react to a message that its driver ignores.
+        if self.bug().is_some() {
+            return false;
+        }
+
+        let mut driver = server.driver.clone();
+        for (from, message) in messages {
+            let mut restarts_timer = false;
+            let input = Input::Receive { from, message: message.clone() };
+            driver
+                .step_observed(now(server), input, |_, effects| restarts_timer = !effects.restart.is_empty());
+
+            // Within a group of inputs, the host takes no output.
+            let is_silent = server.group != Group::None || at_most_tells_term(&mut driver, message);
+            if restarts_timer || !is_silent || driver != server.driver {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Returns whether `event` has the same result during the current write as after it, and nothing of that result
+    /// leaves the server any earlier.
+    pub(super) fn can_wait_for_disk(&self, server: &Server, event: &Event) -> bool {
+        let sync = Event::Tick(Tick::Sync);
+        let compare = || {
+            let mut early = Step::new(self, server.clone());
+            early.handle(event);
+            if early.broken.is_some() || early.done != StepOutput::default() {
+                return false;
+            }
+            if early.server == *server {
+                return true;
+            }
+
+            early.handle(&sync);
+            let mut late = Step::new(self, server.clone());
+            late.handle(&sync);
+            late.handle(event);
+
+            // The driver may drop a reply that a later one makes useless. So may the network.
+            let sends_no_more = early.done.sent.iter().all(|message| late.done.sent.contains(message));
+            early.broken.is_none() && early.server == late.server && sends_no_more
+        };
+        catch_panic(compare).unwrap_or(false)
+    }
+}
+
+/// Returns whether the core of `server` does nothing with requests for these changes, except to answer them.
+pub(super) fn refuses_all(server: &Server, changes: &[Reconfiguration]) -> bool {
+    let ask = || {
+        let mut raft = server.raft().clone();
+        changes.iter().all(|requested| {
+            let mut effects = raft.step(now(server), Input::Reconfigure(requested.change()));
+            effects.answer = None;
+            effects == Effects::default() && raft == *server.raft()
+        })
+    };
+    changes.is_empty() || catch_panic(ask).unwrap_or(false)
+}
+
+/// Takes the output of a driver that has received `message`. Returns whether it is empty, or `NewerTerm` for a request.
+fn at_most_tells_term(driver: &mut Driver, message: &Message) -> bool {
+    let mut output = driver.output();
+    if !message.body.is_reply() {
+        let term = driver.raft().term();
+        output.messages.retain(|(_, reply)| *reply != Message { term, body: Body::NewerTerm });
+    }
+    output == Output::default()
+}
+
+fn now(server: &Server) -> Time {
+    Time(server.clock.now.into())
+}

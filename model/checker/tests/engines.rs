@@ -47,8 +47,8 @@ fn explorer_and_stateright_agree(share: Share) {
             let reduced = searched(scope, &plan);
             assert_eq!(found(&reduced), found(expected), "{bounds}");
             // A voter and a server that has yet to join are not interchangeable.
-            let is_symmetric =
-                !bounds.starts_with("2 servers · 1 initial voters") && !bounds.starts_with("1 ");
+            let has_twins = !bounds.starts_with("2 servers · 1 initial voters") && !bounds.starts_with("1 ");
+            let is_symmetric = has_twins && !scope.bounds().unreduced;
             assert_eq!(
                 reduced.report.progress.states < expected.report.progress.states,
                 is_symmetric,

@@ -406,7 +406,9 @@ fn servers_are_interchangeable_in_weakened_worlds(share: Share) {
     let mut violated = audit_weakened(share, None);
     for (rule, bounds) in SEARCHED {
         let weakening = Some(Weakening::Rule(rule));
-        let mut audit = Audit::new(Setup { weakening, ..setup(bounds) });
+        // This rule matters only for acknowledgements that a correct core ignores.
+        let remove_dead = rule != Rule::AcksOfThisTerm;
+        let mut audit = Audit::new(Setup { weakening, remove_dead, ..setup(bounds) });
         audit.search(usize::MAX).unwrap_or_else(|why| panic!("{bounds}: {why}"));
         violated.append(&mut audit.violated);
     }

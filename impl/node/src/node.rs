@@ -332,6 +332,10 @@ impl Node {
                     self.raft().snapshot().map(Arc::as_ptr) != snapshot.as_ref().map(Arc::as_ptr);
                 self.received.extend(store.filter(|_| is_installed).map(|store| *store));
             }
+            NodeInput::Snapshot(SnapshotInput::Damaged(chunk)) => {
+                self.counters.chunks_ignored += 1;
+                self.step_core(now, chunk.failed());
+            }
             NodeInput::Snapshot(SnapshotInput::DiskFull(chunk)) => {
                 self.counters.snapshots_failed += 1;
                 match chunk {

@@ -7,6 +7,9 @@
 //!
 //! If the disk is full, only the snapshot is given up: its file is removed, and the log goes on. A large snapshot from
 //! the leader is given up at its first chunk if it will not fit.
+//!
+//! A file can rot while it is being sent. The follower then drops what it has received, and the leader starts again. In
+//! the new transfer the leader checks its file, and ends. So the damage never stops a healthy server.
 
 use std::io::{self, BufReader, ErrorKind};
 use std::ops::ControlFlow;
@@ -29,6 +32,9 @@ const SYNC_BYTES: u64 = 2 << 20;
 
 /// Free space at which a large snapshot is given up, so that the log never finds the disk full because of it.
 const RESERVE_BYTES: u64 = 16 << 20;
+
+/// crc32c of any bytes that end with their own crc32c, as a snapshot does.
+const INTACT_CHECKSUM: u32 = 0x4867_4bc7;
 
 /// Directory in which a log is created from a backup, inside the data directory. It is renamed when it is complete.
 pub const RESTORING: &str = "log.tmp";
@@ -72,6 +78,8 @@ pub enum SnapshotInput {
     Finished(Input, Option<Box<Store>>),
     /// The disk is full: the server's own snapshot is given up, or the one that this chunk belongs to.
     DiskFull(Option<Chunk>),
+    /// The snapshot that this chunk completes does not match its checksum, and is given up.
+    Damaged(Chunk),
 }
 
 /// Reason why a job failed, and the process must end.
@@ -83,7 +91,7 @@ pub enum JobError {
     /// This server's own snapshot is damaged. Another leader must send its own.
     #[error("a follower needs this server's snapshot, but {0}")]
     Damaged(#[from] OpenError),
-    /// The leader's snapshot does not contain a valid store.
+    /// The leader's snapshot matches its checksum, but does not contain a valid store.
     #[error("the leader has sent a snapshot that this server cannot use: {0}")]
     Invalid(#[from] RestoreError),
 }
@@ -94,6 +102,8 @@ pub struct Snapshots<D: Disk> {
     disk: D,
     /// File that the leader's snapshot is written to.
     receiving: Option<Writer<D>>,
+    /// crc32c of the chunks in that file.
+    received_checksum: u32,
     /// Snapshot whose file was checked since the last transfer began.
     checked: Option<LogId>,
 }
@@ -109,7 +119,7 @@ struct Writer<D: Disk> {
 impl<D: Disk> Snapshots<D> {
     /// Returns a runner for the directory of a log.
     pub fn new(disk: D) -> Snapshots<D> {
-        Snapshots { disk, receiving: None, checked: None }
+        Snapshots { disk, receiving: None, received_checksum: 0, checked: None }
     }
 
     /// Runs a job.
@@ -176,6 +186,16 @@ impl<D: Disk> Snapshots<D> {
         if chunk.offset > 0 && self.receiving.is_none() {
             return Ok(Done::Nothing);
         }
+
+        let checksum_before = if chunk.offset == 0 { 0 } else { self.received_checksum };
+        self.received_checksum = crc32c::crc32c_append(checksum_before, &chunk.data);
+        if chunk.is_last() && self.received_checksum != INTACT_CHECKSUM {
+            self.receiving = None;
+            // If this fails, the next attempt or the next start removes it.
+            let _ = self.disk.remove(RECEIVING);
+            return Ok(Done::Input(SnapshotInput::Damaged(chunk)));
+        }
+
         let appended = self.append(&chunk);
         if self.unless_full(RECEIVING, appended)?.is_none() {
             return Ok(Done::Input(SnapshotInput::DiskFull(Some(chunk))));

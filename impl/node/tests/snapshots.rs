@@ -74,3 +74,20 @@ fn a_bootstrapped_log_has_the_store_and_the_new_members() {
     assert_eq!((durable.term, load(&disk, durable.snapshot.as_deref()).unwrap()), (Term(3), store()));
     assert!(durable.snapshot.unwrap().membership.servers().eq([5, 6].map(NodeId)));
 }
+
+#[test]
+fn a_damaged_snapshot_from_the_leader_is_dropped_and_the_next_one_is_accepted() {
+    let disk = MemoryDisk::default();
+    let mut snapshots = Snapshots::new(disk.clone());
+    let mut jobs = receive();
+    let Job::Receive(chunk, _) = &mut jobs[1] else { panic!("not a chunk") };
+    chunk.data = vec![b'?'; chunk.data.len()].into();
+
+    let results: Vec<_> =
+        jobs.into_iter().map(|job| snapshots.run(job).expect("the server goes on")).collect();
+    assert!(matches!(results.last(), Some(Done::Input(SnapshotInput::Damaged(_)))));
+    assert!(disk.names().unwrap().is_empty());
+
+    run(&mut snapshots, receive()).unwrap();
+    assert_eq!(disk.names().unwrap(), [snapshot_name(store().applied())]);
+}

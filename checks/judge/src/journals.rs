@@ -32,6 +32,7 @@
 //! killed. It is noticed only if a later message or the next incarnation depends on what is missing.
 
 pub mod applied_log;
+mod brief;
 mod cluster_checks;
 mod events;
 mod figures;
@@ -46,12 +47,16 @@ mod state_machine;
 mod writes;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
 use raftlab_core::{NodeId, Rule};
 use raftlab_model::{Server, Weakening};
 use raftlab_node::journal::Record;
+use raftlab_node::kv::{SESSIONS_MAX, Store};
+use raftlab_node::peers::Peers;
 
+pub use self::brief::brief;
 pub use self::events::{Events, Outages, decode_commands, describe_command, is_generated, readable};
 pub use self::figures::{Commit, Figures, ServerFigures};
 pub use self::properties::{CheckedProperty, When, when};
@@ -93,6 +98,8 @@ pub struct Options {
     pub replaced_disks: BTreeSet<NodeId>,
     /// A Raft rule that the servers ran without. The replay must disable it too, to get the same outputs.
     pub without: Option<Rule>,
+    /// Maximum number of sessions in the servers' stores; `None` for that of real servers.
+    pub sessions_max: Option<NonZeroUsize>,
     /// Times of the faults in microseconds, on the clock of the run. The report has the commits before and after each.
     pub faults: BTreeSet<u64>,
     /// Time in microseconds from which the viewer shows every step. Before it, the viewer shows only key steps, such as
@@ -114,6 +121,11 @@ impl Options {
             Some(Weakening::HostBug(_)) => Options { has_host_bugs: true, ..Options::default() },
             None => Options::default(),
         }
+    }
+
+    /// Returns the store that every server starts with.
+    fn empty_store(&self) -> Store {
+        Store::new(self.sessions_max.unwrap_or(SESSIONS_MAX), Peers::default())
     }
 }
 

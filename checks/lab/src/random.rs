@@ -72,6 +72,8 @@ struct Tally {
     operations: u64,
     passed_us: u64,
     faults: BTreeMap<String, u64>,
+    /// Number of requests that servers handled, by their names in the API.
+    requests: BTreeMap<String, u64>,
     /// Number of runs in which each property was checked.
     properties: BTreeMap<String, u64>,
 }
@@ -98,15 +100,21 @@ pub fn random(args: &RandomArgs, common: &Common, console: &Console) -> Result<u
             console.note(&tally.line(began));
         }
     });
-    let (faults, checked) = (counts(&tally.faults), counts(&tally.properties));
-    console.print(&format!("{}\nfaults  {faults}\nchecked {checked}\n", tally.line(began)));
+    let totals = tally.line(began);
     let (verdict, reason, seeds, seed) = match &failed {
         None => (Verdict::Verified, "no violation; every cluster recovered".to_string(), args.seeds, first),
         Some((Plan { seed, .. }, problem)) => {
             (problem.verdict, format!("{} (seed {seed})", problem.property), 1, *seed)
         }
     };
-    failed.map_or(Ok(()), |failed| save(failed, args, common, console))?;
+    // After a failure, the counts would only push it off the screen.
+    if let Some(failed) = failed {
+        save(failed, args, common, console)?;
+        console.print(&format!("{totals}\n"));
+    } else {
+        let [faults, requests, checked] = [&tally.faults, &tally.requests, &tally.properties].map(counts);
+        console.print(&format!("{totals}\nfaults  {faults}\nAPI     {requests}\nchecked {checked}\n"));
+    }
     let (exit, duration) = (verdict.exit(), Time(args.duration));
     console.print(&fit(&format!("VERDICT {verdict}  {reason}   exit {exit}\n")));
     let flags = if flags.is_empty() { flags } else { format!(" --{flags}") };
@@ -156,19 +164,23 @@ fn search(
     (tally, None)
 }
 
-/// Shrinks a plan that has failed, writes its scenario into a file, and prints it with the problem.
+/// Shrinks a plan that has failed, writes its scenario into a file, and prints the problem.
 fn save(
     failed: (Plan, Problem),
     args: &RandomArgs,
     common: &Common,
     console: &Console,
 ) -> Result<(), Failure> {
-    let (plan, Problem { property, message, .. }) =
+    let (plan, Problem { property, message, details, .. }) =
         if args.no_shrink { failed } else { shrink(failed.0, failed.1) };
     let dir = RunDir::create(common.out.as_deref(), "random")?;
     let file = dir.write(&format!("seed-{}.scenario", plan.seed), &plan.text())?;
-    let problem = wrap_words(&format!("{property}: {message}"), 2);
-    console.print(&format!("\n{}\n✗ {problem}\n\nrepeat  raftlab run {}\n", plan.text(), file.display()));
+
+    console.print(&format!("✗ {}\n", wrap_words(&format!("{property}: {message}"), 2)));
+    if let Some(details) = details {
+        console.print(&format!("  {}\n", wrap_words(&details, 2)));
+    }
+    console.print(&format!("\nrepeat  raftlab run {}\n", file.display()));
     Ok(())
 }
 
@@ -221,6 +233,9 @@ impl Tally {
         for (fault, count) in trial.faults {
             *self.faults.entry(fault).or_default() += count;
         }
+        for (request, count) in trial.requests {
+            *self.requests.entry(request.into()).or_default() += count;
+        }
         for property in trial.properties {
             *self.properties.entry(property.into()).or_default() += 1;
         }
@@ -236,8 +251,9 @@ impl Tally {
         } else {
             String::new()
         };
+        let noun = if self.runs == 1 { "run" } else { "runs" };
         let line = format!(
-            "{runs} runs{twice} · {passed} s of virtual time in {took:.1} s · {operations} operations"
+            "{runs} {noun}{twice} · {passed} s of virtual time in {took:.1} s · {operations} operations"
         );
         wrap_list(&line, 0)
     }

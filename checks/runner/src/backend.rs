@@ -3,13 +3,15 @@
 //! [`simulated`](crate::simulated) runs them in virtual time, and `raftlab-live` runs real servers on this machine:
 //! raftlab's own, or those of another system. A run never asks which one it has.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use raftlab_core::NodeId;
-use raftlab_node::api::StatusDocument;
+use raftlab_node::api::{Consistency, StatusDocument};
+use raftlab_node::node::PendingWork;
 use raftlab_node::operation::{Action, Outcome};
 use raftlab_observe::metrics;
 use raftlab_scenario::{Expected, Injection, Load, Proposal};
@@ -56,15 +58,19 @@ impl LogRepair {
 /// A request that a client sends while the scenario continues.
 #[derive(Clone, Debug)]
 pub enum Request {
-    /// An operation on the key-value store. It belongs to the history.
+    /// An operation on the key-value store. It belongs to the history, unless it is a stale read.
     Operation {
         /// Key.
         key: String,
         /// Operation.
         action: Action,
+        /// Consistency of a read.
+        consistency: Consistency,
         /// The only server that receives the request; by default the client looks for the leader.
         to: Option<NodeId>,
     },
+    /// A download of the whole store.
+    Backup,
     /// A membership change, or a transfer of leadership.
     Change(Proposal),
 }
@@ -157,6 +163,16 @@ pub trait Backend: fmt::Debug + Send + Sync {
     /// Returns the status of a server, if it answers in time.
     fn status(&self, server: NodeId, timeout: Duration) -> Pending<'_, Option<StatusDocument>>;
 
+    /// Returns the unfinished work of a server with this status, without the kinds of which it has none. A real server
+    /// shows only its waiting clients and the indexes of its log.
+    fn pending_work(&self, _: NodeId, status: &StatusDocument) -> Vec<PendingWork> {
+        let all = [
+            ("waiting clients", status.waiting),
+            ("unapplied entries", status.last.saturating_sub(status.applied)),
+        ];
+        all.into_iter().filter(|(_, amount)| *amount > 0).collect()
+    }
+
     /// Returns whether a server has repaired its log in this way since its start.
     fn has_repaired(&self, server: NodeId, repair: LogRepair) -> Pending<'_, bool>;
 
@@ -207,6 +223,11 @@ pub trait Backend: fmt::Debug + Send + Sync {
     /// are still in progress.
     fn work(&self, _: NodeId) -> Option<Work> {
         None
+    }
+
+    /// Returns how many requests the servers have handled, by their names in the API. Only the simulator counts them.
+    fn operations(&self) -> BTreeMap<&'static str, u64> {
+        BTreeMap::new()
     }
 
     /// Waits for this duration, in real or virtual time.

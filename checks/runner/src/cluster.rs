@@ -240,7 +240,8 @@ impl Cluster {
         let journals = self.backend.finish();
         let metrics = std::mem::take(&mut *self.run.pages());
         let fired = self.run.fault_counts().totals();
-        Ok(Run { record: self.run.finish(), journals: journals?, metrics, fired })
+        let operations = self.backend.operations();
+        Ok(Run { record: self.run.finish(), journals: journals?, metrics, fired, operations })
     }
 
     /// Returns an error if a server is not running.

@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use raftlab_core::NodeId;
+use raftlab_node::api::Consistency;
 use raftlab_node::chaos::FaultCount;
 use raftlab_node::operation::Operation;
 use raftlab_observe::{EventLine, Monitoring, Sample, Second, Span, seconds};
@@ -33,6 +34,8 @@ pub struct Run {
     pub metrics: BTreeMap<String, String>,
     /// How often each kind of fault took effect, by the name of its counter.
     pub fired: BTreeMap<String, u64>,
+    /// Number of requests that simulated servers have handled, by their names in the API. Empty for real servers.
+    pub operations: BTreeMap<&'static str, u64>,
 }
 
 /// The servers' own recordings, from which the properties of Raft are checked.
@@ -128,6 +131,10 @@ pub enum Fact {
     Note(String),
     /// A server's log has a panic: its file, line and text.
     Panic(String),
+    /// A server gave a reply that the protocol cannot give. The text says why. Only the first one is recorded.
+    ImpossibleReply(String),
+    /// A damaged snapshot was sent or received, although it must not be. Only the first one is recorded.
+    DamagedSnapshot(String),
     /// A hash of everything that happened in a simulation.
     Fingerprint(u64),
     /// The clients and servers are being stopped.
@@ -229,10 +236,11 @@ impl Setup {
         self.scenario.iter().flat_map(|scenario| &scenario.steps).map(|step| &step.command)
     }
 
-    /// Returns the single requests of the scenario, in order.
+    /// Returns the single requests of the scenario that belong to the history, in order.
     pub fn requests(&self) -> impl Iterator<Item = &Operate> {
         self.commands()
             .filter_map(|command| if let Command::Operate(request) = command { Some(request) } else { None })
+            .filter(|request| request.consistency != Consistency::Stale)
     }
 
     /// Returns the command that repeats the run, with its seed.
@@ -376,9 +384,10 @@ impl Record {
 
     /// Returns false only if the run follows a scenario that sends no client requests, and no person sent any.
     pub fn has_clients(&self) -> bool {
-        let is_client =
-            |command| matches!(command, &Command::Operate(_) | &Command::Load(_) | &Command::Measure(_));
-        !self.history.is_empty() || self.setup.scenario.is_none() || self.setup.commands().any(is_client)
+        let has_load =
+            self.setup.commands().any(|command| matches!(command, Command::Load(_) | Command::Measure(_)));
+        let has_requests = self.setup.requests().next().is_some();
+        !self.history.is_empty() || self.setup.scenario.is_none() || has_load || has_requests
     }
 
     /// Converts a time on the clock of the run to microseconds since its start.

@@ -48,6 +48,15 @@ struct State {
 }
 
 impl Recording {
+    /// Records a fact, unless the record has one of this kind. The first violation is the cause of the later ones.
+    pub fn add_first(&self, fact: Fact) {
+        let kind = std::mem::discriminant(&fact);
+        let is_first = self.record().log.iter().all(|entry| std::mem::discriminant(&entry.fact) != kind);
+        if is_first {
+            self.add(fact);
+        }
+    }
+
     /// Starts a run now.
     pub fn new(setup: Setup, clock: Clock, mut listener: Listener) -> Recording {
         let at_us = clock();

@@ -20,10 +20,12 @@ use parking_lot::{Mutex, MutexGuard};
 use raftlab_core::{Change, NodeId, Span};
 use raftlab_judge::journals::Recorder;
 use raftlab_model::{catch_panic, panic_message};
-use raftlab_node::api::StatusDocument;
+use raftlab_node::api::{Consistency, StatusDocument};
 use raftlab_node::chaos::{Direction, DiskFault, LinkFault};
 use raftlab_node::load::STOP_TIMEOUT;
-use raftlab_node::node::Observer;
+use raftlab_node::node::{Observer, PendingWork};
+use raftlab_node::operation::Outcome;
+use raftlab_node::wal::Damage;
 use raftlab_scenario::{DataFault, Injection, Load, Proposal};
 pub use raftlab_sim::server::CLUSTER;
 use raftlab_sim::server::Server;
@@ -238,6 +240,9 @@ fn no_effect(injection: &Injection) -> String {
         Injection::Data(server, DataFault::Restore) => {
             format!("there is no copy: `copy-disk {server}` first")
         }
+        Injection::Data(server, DataFault::Rot(Damage::Snapshot)) => {
+            format!("{server} has no snapshot yet: write more, or lower `--snapshot-count`")
+        }
         Injection::Timeout(server) => format!("the election timer of {server} is not running"),
         _ => "this fault had no effect: the server is not running, or has no log yet".to_string(),
     }
@@ -247,6 +252,7 @@ fn change_request(proposal: Proposal) -> ClientRequest {
     match proposal {
         Proposal::Add(server) => ClientRequest::Change(Change::AddLearner(server)),
         Proposal::Promote(server) => ClientRequest::Change(Change::Promote(server)),
+        Proposal::Demote(server) => ClientRequest::Change(Change::Demote(server)),
         Proposal::Remove(server) => ClientRequest::Change(Change::Remove(server)),
         Proposal::MoveLeader(server) => ClientRequest::Transfer(server),
     }
@@ -285,7 +291,14 @@ impl Backend for Simulated {
     }
 
     fn set_flags(&self, flags: &[String]) -> Result<(), Failure> {
-        self.inner().simulation.set_spec(spec::settings(&spec::without(flags)?.1)?.spec);
+        let spec = spec::settings(&spec::without(flags)?.1)?.spec;
+        let simulation = &mut self.inner().simulation;
+        if spec.sessions_max != simulation.spec().sessions_max {
+            return Err(Failure::usage(
+                "`--max-sessions` is part of the replicated state: set it only in `up`",
+            ));
+        }
+        simulation.set_spec(spec);
         Ok(())
     }
 
@@ -327,6 +340,14 @@ impl Backend for Simulated {
         ready(self.status_of(server))
     }
 
+    fn pending_work(&self, server: NodeId, _: &StatusDocument) -> Vec<PendingWork> {
+        self.inner().simulation.server(server).map(Server::pending_work).unwrap_or_default()
+    }
+
+    fn operations(&self) -> BTreeMap<&'static str, u64> {
+        self.inner().simulation.operations().clone()
+    }
+
     fn has_repaired(&self, server: NodeId, repair: LogRepair) -> Pending<'_, bool> {
         self.inner().read_metrics(&self.run, server);
         let pages = self.run.pages();
@@ -352,9 +373,25 @@ impl Backend for Simulated {
         let mut inner = self.inner();
         let number = self.run.begin_request(name, &asked);
         let client = match &asked {
-            Request::Operation { key, action, to } => {
+            Request::Operation { consistency: Consistency::Lease, .. }
+                if inner.simulation.spec().features.lease().is_none() =>
+            {
+                // A real server refuses this before its node sees it.
+                let reason = "lease reads are disabled: start the servers with --read-mode lease";
+                self.run.end_request(number, self.run.now(), (Outcome::Failed, Some(reason.into())));
+                return Ok(());
+            }
+            Request::Backup => {
+                let client = inner.simulation.client(None);
+                inner.simulation.request(client, ClientRequest::Export);
+                client
+            }
+            Request::Operation { key, action, consistency, to } => {
                 let client = inner.simulation.client(*to);
                 let request = match request(key, action) {
+                    ClientRequest::Get(key) if *consistency == Consistency::Stale => {
+                        ClientRequest::GetStale(key)
+                    }
                     // A request to one server is not repeated: it may have been executed.
                     ClientRequest::Execute(operation) if to.is_some() => {
                         ClientRequest::ExecuteOnce(operation)
@@ -425,6 +462,7 @@ impl Backend for Simulated {
     fn finish(&self) -> Result<Journals, Failure> {
         let (run, inner) = (&self.run, &mut *self.inner());
         inner.end_load(run);
+        inner.record_violations(run);
         for server in inner.simulation.servers() {
             run.fault_counts().update(server.id, 1, &server.fired.counts());
             if let Some(failure) = server.failure.clone() {

@@ -111,6 +111,7 @@ fn an_expected_violation_excuses_no_other_finding() {
             position: None,
             property: None,
             message: "later".into(),
+            event: None,
         });
         let history = replay::history(&record, None);
         assert_eq!(

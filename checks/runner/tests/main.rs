@@ -1,5 +1,6 @@
 //! Integration tests of the runner: simulated scenarios, and reports of made-up records.
 
+mod coverage;
 mod evidence;
 mod excuses;
 mod expectations;

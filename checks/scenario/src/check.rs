@@ -19,6 +19,10 @@ const HARMLESS: &[&str] = &[
     "segment-bytes",
     "window-bytes",
     "kept-bytes",
+    "max-uncommitted",
+    "max-wait",
+    "max-sessions",
+    "applied-at-once",
     "link-bandwidth",
     "disk-bandwidth",
     "reorder",
@@ -155,7 +159,8 @@ pub fn next(ever: &BTreeSet<NodeId>) -> NodeId {
 fn named(command: &Command) -> Vec<NodeId> {
     match command {
         Command::Fault(fault) | Command::Try(fault) => fault.servers(),
-        Command::Member(Member::Remove(server) | Member::MoveLeader(server)) => {
+        Command::Member(Member::Promote(server)) => vec![*server],
+        Command::Member(Member::Demote(server) | Member::Remove(server) | Member::MoveLeader(server)) => {
             server.server().into_iter().collect()
         }
         Command::Operate(operate) => operate.to.and_then(Target::server).into_iter().collect(),

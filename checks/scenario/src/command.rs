@@ -4,7 +4,9 @@ use std::fmt;
 use std::time::Duration;
 
 use raftlab_core::NodeId;
+use raftlab_node::api::Consistency;
 use raftlab_node::load::{Mix, Plan};
+use raftlab_node::operation::Action;
 use serde::{Deserialize, Serialize};
 
 use crate::fault::FAULTS;
@@ -13,6 +15,12 @@ use crate::{Expect, Fault, Mistake, SERVERS_MAX, Target};
 
 /// Start of the keys that a load uses.
 pub const KEY_PREFIX: &str = "load/";
+
+/// Word that stands for the value of a key that does not exist.
+const NOTHING: &str = "nothing";
+
+/// Default name of the request `backup`.
+const BACKUP: &str = "backup";
 
 /// A command.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -48,6 +56,11 @@ pub enum Command {
     Member(Member),
     /// Sends one request from a client of its own, and continues without waiting for the response.
     Operate(Operate),
+    /// Downloads a server's whole store and checks it, without waiting for the result.
+    Backup {
+        /// Name by which `expect` refers to the response.
+        name: String,
+    },
     /// Waits until something is true, or fails.
     Expect(Expect),
     /// Declares that this run violates a property on purpose. The run fails if it does not.
@@ -91,8 +104,10 @@ pub struct Operate {
     pub name: String,
     /// Key.
     pub key: String,
-    /// Value to write; `None` for a read.
-    pub value: Option<String>,
+    /// Operation on the key.
+    pub action: Action,
+    /// Consistency of a read. A stale read is not part of the history, because it need not be linearizable.
+    pub consistency: Consistency,
     /// The only server that receives the request; by default the client looks for the leader.
     pub to: Option<Target>,
 }
@@ -113,6 +128,10 @@ pub enum Violation {
 pub enum Member {
     /// Starts a server, adds it as a learner, and makes it a voter when it has caught up.
     Add(NodeId),
+    /// Makes a learner a voter when it has caught up. Does nothing to a voter.
+    Promote(NodeId),
+    /// Makes a voter a learner. Does nothing to a learner.
+    Demote(Target),
     /// Removes a server, and stops its process.
     Remove(Target),
     /// Adds servers until the cluster has this many voters.
@@ -151,10 +170,24 @@ pub const COMMANDS: &[Form<Command>] = &[
     Form(
         "put KEY VALUE [to SERVER] [as NAME]",
         "writes a value, without waiting for the response; the request goes to SERVER only, or to the leader",
-        |words| operate(words.word("a key")?, Some(words.word("a value")?), words),
+        |words| operate(words.word("a key")?, Action::Put(words.word("a value")?), words),
     ),
-    Form("get KEY [to SERVER] [as NAME]", "reads a value, without waiting for the response", |words| {
-        operate(words.word("a key")?, None, words)
+    Form(
+        "get KEY [stale|lease] [to SERVER] [as NAME]",
+        "reads a value, without waiting for the response; `stale` accepts an old one from any server, and `lease` \
+         fails unless the servers read by lease",
+        |words| operate(words.word("a key")?, Action::Get, words),
+    ),
+    Form("delete KEY [to SERVER] [as NAME]", "deletes a key, without waiting for the response", |words| {
+        operate(words.word("a key")?, Action::Delete, words)
+    }),
+    Form(
+        "cas KEY OLD NEW [to SERVER] [as NAME]",
+        "writes NEW if the value is OLD, without waiting for the response; either can be `nothing`",
+        compare_and_swap,
+    ),
+    Form("backup [as NAME]", "downloads the store and checks it, without waiting for the result", |words| {
+        Ok(Command::Backup { name: name(words, BACKUP)? })
     }),
     Form(
         "measure NAME: 8 clients for 1s [reads 1:1] [keys 16]",
@@ -169,6 +202,12 @@ pub const COMMANDS: &[Form<Command>] = &[
     ),
     Form("add n4", "starts a server, adds it as a learner, and makes it a voter", |words| {
         Ok(Command::Member(Member::Add(words.name()?)))
+    }),
+    Form("promote n4", "makes a learner a voter when it has caught up", |words| {
+        Ok(Command::Member(Member::Promote(words.name()?)))
+    }),
+    Form("demote SERVER", "makes a voter a learner", |words| {
+        Ok(Command::Member(Member::Demote(words.target()?)))
     }),
     Form("remove SERVER", "removes a server, and stops its process", |words| {
         Ok(Command::Member(Member::Remove(words.target()?)))
@@ -306,9 +345,26 @@ fn restart(words: &mut Words<'_>) -> Parsed<Command> {
     }
 }
 
-fn operate(key: String, value: Option<String>, words: &mut Words<'_>) -> Parsed<Command> {
+fn compare_and_swap(words: &mut Words<'_>) -> Parsed<Command> {
+    let key = words.word("a key")?;
+    let expected = optional_value(words)?;
+    let value = optional_value(words)?;
+    operate(key, Action::Cas { expected, value }, words)
+}
+
+/// Parses a value, or `nothing`.
+pub(crate) fn optional_value(words: &mut Words<'_>) -> Parsed<Option<String>> {
+    Ok(Some(words.word("a value (or `nothing`)")?).filter(|value| value != NOTHING))
+}
+
+fn operate(key: String, action: Action, words: &mut Words<'_>) -> Parsed<Command> {
+    let consistency = match action {
+        Action::Get if words.take("stale") => Consistency::Stale,
+        Action::Get if words.take("lease") => Consistency::Lease,
+        _ => Consistency::Linearizable,
+    };
     let to = words.after("to", Words::target)?;
-    Ok(Command::Operate(Operate { name: name(words, &key)?, key, value, to }))
+    Ok(Command::Operate(Operate { name: name(words, &key)?, key, action, consistency, to }))
 }
 
 /// Parses `as NAME`, if it is there.
@@ -322,6 +378,24 @@ impl fmt::Display for Load {
         let values = option("values", value_bytes.map(|bytes| format!("{bytes}B")));
         let (duration, rate) = (option("for", duration.map(Time)), option("rate", *rate));
         write!(f, "{clients} clients{duration} reads {reads}:{writes} keys {keys}{rate}{values}")
+    }
+}
+
+impl fmt::Display for Operate {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Operate { name, key, action, consistency, to } = self;
+        match (action, consistency) {
+            (Action::Get, Consistency::Linearizable) => write!(f, "get {key}")?,
+            (Action::Get, Consistency::Lease) => write!(f, "get {key} lease")?,
+            (Action::Get, Consistency::Stale) => write!(f, "get {key} stale")?,
+            (Action::Put(value), _) => write!(f, "put {key} {value}")?,
+            (Action::Delete, _) => write!(f, "delete {key}")?,
+            (Action::Cas { expected, value }, _) => {
+                let [old, new] = [expected, value].map(|value| value.as_deref().unwrap_or(NOTHING));
+                write!(f, "cas {key} {old} {new}")?;
+            }
+        }
+        write!(f, "{}{}", option("to", *to), option("as", (name != key).then_some(name)))
     }
 }
 
@@ -340,17 +414,16 @@ impl fmt::Display for Command {
             Command::Fault(fault) => fault.fmt(f),
             Command::Try(fault) => write!(f, "try {fault}"),
             Command::Member(Member::Add(server)) => write!(f, "add {server}"),
+            Command::Member(Member::Promote(server)) => write!(f, "promote {server}"),
+            Command::Member(Member::Demote(server)) => write!(f, "demote {server}"),
             Command::Member(Member::Remove(server)) => write!(f, "remove {server}"),
             Command::Member(Member::Grow(voters)) => write!(f, "grow {voters}"),
             Command::Member(Member::MoveLeader(server)) => write!(f, "move-leader {server}"),
             Command::Member(Member::ProposeAdd { server, name }) => {
                 write!(f, "propose-add {server}{}", named(name, &server.to_string()))
             }
-            Command::Operate(Operate { name, key, value, to }) => {
-                let request =
-                    value.as_ref().map_or(format!("get {key}"), |value| format!("put {key} {value}"));
-                write!(f, "{request}{}{}", option("to", *to), named(name, key))
-            }
+            Command::Operate(operate) => operate.fmt(f),
+            Command::Backup { name } => write!(f, "backup{}", named(name, BACKUP)),
             Command::Expect(expect) => expect.fmt(f),
             Command::Violates(violation) => write!(f, "violates {}", violation.name()),
             Command::Down => f.write_str("down"),

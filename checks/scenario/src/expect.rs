@@ -10,6 +10,7 @@ use raftlab_core::NodeId;
 use raftlab_units::suggest::unknown;
 use serde::{Deserialize, Serialize};
 
+use crate::command::optional_value;
 use crate::words::{Form, Parsed, Time, Word, Words};
 use crate::{Mistake, SERVERS_MAX};
 
@@ -35,6 +36,8 @@ pub enum Expected {
     AllCaughtUp,
     /// As [`AllCaughtUp`](Expected::AllCaughtUp), but only for servers in the leader's configuration.
     MembersCaughtUp,
+    /// There is a leader, and every running member's queues and counts of pending work are at zero.
+    MembersIdle,
     /// The leader's committed configuration has this many voters.
     Voters(u64),
     /// A request that was sent after the last fault or repair succeeds after the waiting began.
@@ -111,6 +114,9 @@ pub const CONDITIONS: &[Form<Expected>] = &[
         Ok(Expected::AllCaughtUp)
     }),
     Form("members caught up", "the same for the leader's configuration", |_| Ok(Expected::MembersCaughtUp)),
+    Form("members idle", "their queues and counts of pending work are at zero", |_| {
+        Ok(Expected::MembersIdle)
+    }),
     Form(
         "a request succeeds every 300ms",
         "no pause between successful requests is longer: `for 5s`",
@@ -125,10 +131,13 @@ pub const CONDITIONS: &[Form<Expected>] = &[
     Form("NAME failed", "it had no effect, and never will", |words| outcome(words, ExpectedOutcome::Failed)),
     Form("NAME unknown", "it may still take effect", |words| outcome(words, ExpectedOutcome::Unknown)),
     Form("NAME reads VALUE", "the read with this name returns this value, or `nothing`", |words| {
-        Ok(Expected::Outcome { name: words.word("a name")?, outcome: ExpectedOutcome::Read(value(words)?) })
+        Ok(Expected::Outcome {
+            name: words.word("a name")?,
+            outcome: ExpectedOutcome::Read(optional_value(words)?),
+        })
     }),
     Form("KEY = VALUE [on n1]", "all running servers, or this one, have applied this value", |words| {
-        let (key, value) = (words.word("a key")?, value(words)?);
+        let (key, value) = (words.word("a key")?, optional_value(words)?);
         let at = if words.take("on") && !words.take("all") { Some(words.name()?) } else { None };
         Ok(Expected::Value { key, value, at })
     }),
@@ -230,10 +239,6 @@ fn outcome(words: &mut Words<'_>, outcome: ExpectedOutcome) -> Parsed<Expected> 
     Ok(Expected::Outcome { name: words.word("a name")?, outcome })
 }
 
-fn value(words: &mut Words<'_>) -> Parsed<Option<String>> {
-    Ok(Some(words.word("a value (or `nothing`)")?).filter(|value| value != "nothing"))
-}
-
 impl fmt::Display for Expect {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "expect {} {} {}", self.what, self.what.preposition(), Time(self.within))
@@ -248,6 +253,7 @@ impl fmt::Display for Expected {
             Expected::NoLeader => f.write_str("no leader"),
             Expected::AllCaughtUp => f.write_str("all caught up"),
             Expected::MembersCaughtUp => f.write_str("members caught up"),
+            Expected::MembersIdle => f.write_str("members idle"),
             Expected::StaysLeader(server) => write!(f, "{server} stays leader"),
             Expected::Voters(voters) => write!(f, "{voters} voters"),
             Expected::RequestSucceeds => f.write_str("a request succeeds"),

@@ -103,7 +103,7 @@ pub enum Fault {
         /// Directory; by default a new one beside the old one.
         to: Option<PathBuf>,
     },
-    /// Damages, copies or replaces the data of a stopped server.
+    /// Damages, copies or replaces the data of a server. [Most](DataFault::needs_stopped_server) need it stopped.
     Data(Target, DataFault),
     /// Gives a server a wrong list of initial voters at its next start. No operator should do that.
     EditCluster {
@@ -138,7 +138,7 @@ pub enum Fault {
     Heal,
 }
 
-/// A fault of the data on a stopped server's disk.
+/// A fault of the data on a server's disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum DataFault {
@@ -160,6 +160,8 @@ pub enum Proposal {
     Add(NodeId),
     /// Makes a learner a voter.
     Promote(NodeId),
+    /// Makes a voter a learner.
+    Demote(NodeId),
     /// Removes a server.
     Remove(NodeId),
     /// Transfers leadership to a server.
@@ -187,7 +189,7 @@ pub enum Injection {
     ClockJump(NodeId, i64),
     /// Moves the log of a stopped server to this directory, or to a new one beside the old one.
     MoveLog(NodeId, Option<PathBuf>),
-    /// Damages, copies or replaces the data of a stopped server.
+    /// Damages, copies or replaces the data of a server.
     Data(NodeId, DataFault),
     /// Lets a message on its way arrive now: sender, receiver, and its place, from 1 for the oldest.
     Deliver(NodeId, NodeId, usize),
@@ -248,8 +250,9 @@ pub const FAULTS: &[Form<Fault>] = &[
         Ok(Fault::MoveLog { server, to: to.map(PathBuf::from) })
     }),
     Form(
-        "rot-disk SERVER [zeros|last-segment]",
-        "flips one bit in a stopped server's log, overwrites its end with zeros, or deletes its last file",
+        "rot-disk SERVER [zeros|last-segment|snapshot]",
+        "flips one bit in a stopped server's log, overwrites its end with zeros, or deletes its last file; \
+         `snapshot` flips one bit in the newest snapshot, even while the server runs",
         |words| {
             let (server, damage) =
                 (words.target()?, words.optional(|words| words.choice("kind of damage", &DAMAGES))?);
@@ -272,10 +275,14 @@ pub const FAULTS: &[Form<Fault>] = &[
             Ok(Fault::EditCluster { server: words.name()?, initial_voters: words.list(&[], Word::name)? })
         },
     ),
-    Form("propose add|promote|remove|move-leader n4", "requests a change once, without waiting", |words| {
-        let kind = words.choice("change to propose", &PROPOSALS)?;
-        Ok(Fault::Propose(kind(words.name()?)))
-    }),
+    Form(
+        "propose add|promote|demote|remove|move-leader n4",
+        "requests a change once, without waiting",
+        |words| {
+            let kind = words.choice("change to propose", &PROPOSALS)?;
+            Ok(Fault::Propose(kind(words.name()?)))
+        },
+    ),
     Form(
         "deliver n1 n2 [PLACE]",
         "lets the oldest message from n1 to n2 arrive now, or the one at PLACE; on real processes, the link needs a delay",
@@ -289,15 +296,17 @@ pub const FAULTS: &[Form<Fault>] = &[
 ];
 
 /// Names of the kinds of damage besides the default, a flipped bit.
-const DAMAGES: [(&str, Damage); 2] = [("zeros", Damage::Zeros), ("last-segment", Damage::LastSegment)];
+const DAMAGES: [(&str, Damage); 3] =
+    [("zeros", Damage::Zeros), ("last-segment", Damage::LastSegment), ("snapshot", Damage::Snapshot)];
 
 /// Constructor of a kind of proposal.
 type Propose = fn(NodeId) -> Proposal;
 
 /// Names of the kinds of proposals.
-const PROPOSALS: [(&str, Propose); 4] = [
+const PROPOSALS: [(&str, Propose); 5] = [
     ("add", Proposal::Add),
     ("promote", Proposal::Promote),
+    ("demote", Proposal::Demote),
     ("remove", Proposal::Remove),
     ("move-leader", Proposal::MoveLeader),
 ];
@@ -311,6 +320,13 @@ impl Target {
             Target::Server(server) => Some(server),
             Target::Leader | Target::Follower => None,
         }
+    }
+}
+
+impl DataFault {
+    /// Returns whether the fault is impossible while the server runs.
+    pub fn needs_stopped_server(self) -> bool {
+        !matches!(self, DataFault::Copy | DataFault::Rot(Damage::Snapshot))
     }
 }
 
@@ -347,7 +363,10 @@ impl Fault {
         match self {
             Fault::Start(server) => server.iter().copied().collect(),
             Fault::Propose(
-                Proposal::Promote(server) | Proposal::Remove(server) | Proposal::MoveLeader(server),
+                Proposal::Promote(server)
+                | Proposal::Demote(server)
+                | Proposal::Remove(server)
+                | Proposal::MoveLeader(server),
             ) => vec![*server],
             _ => self.clone().targets_mut().into_iter().filter_map(|target| target.server()).collect(),
         }
@@ -501,6 +520,7 @@ impl fmt::Display for Fault {
             Fault::Data(server, DataFault::Rot(Damage::LastSegment)) => {
                 write!(f, "rot-disk {server} last-segment")
             }
+            Fault::Data(server, DataFault::Rot(Damage::Snapshot)) => write!(f, "rot-disk {server} snapshot"),
             Fault::Data(server, DataFault::Wipe) => write!(f, "wipe-disk {server}"),
             Fault::Data(server, DataFault::Copy) => write!(f, "copy-disk {server}"),
             Fault::Data(server, DataFault::Restore) => write!(f, "restore-disk {server}"),
@@ -523,6 +543,7 @@ impl fmt::Display for Proposal {
         match self {
             Proposal::Add(server) => write!(f, "add {server}"),
             Proposal::Promote(server) => write!(f, "promote {server}"),
+            Proposal::Demote(server) => write!(f, "demote {server}"),
             Proposal::Remove(server) => write!(f, "remove {server}"),
             Proposal::MoveLeader(server) => write!(f, "move-leader {server}"),
         }

@@ -6,6 +6,7 @@
 mod ending;
 mod faults;
 mod random;
+mod requests;
 
 use std::time::Duration;
 
@@ -44,6 +45,8 @@ pub struct Plan {
     pub duration: Duration,
     /// Faults, each with the time from the election of the first leader to its injection.
     pub faults: Vec<(Duration, Fault)>,
+    /// Single requests of the kinds that a load does not send, each with its time, counted as for the faults.
+    pub requests: Vec<(Duration, Command)>,
     /// Fault that the cluster must withstand after its recovery.
     pub check: Option<Check>,
     /// Loss of one server's data that the cluster must withstand at the very end, if any.
@@ -88,22 +91,9 @@ impl Plan {
             (link, sync) = ((link.0, 500), 500);
             LARGE_FLAGS.to_string()
         } else {
-            let message_entries = random.choose(&[1, 4, 1024]);
-            [
-                format!("--snapshot-count {}", random.choose(&[0, 20, 100, 500])),
-                format!("--disk-io {}", if random.one_in(4) { "inline" } else { "parallel" }),
-                format!("--message-entries {message_entries}"),
-                format!("--chunk-bytes {}", random.choose(&[64, 1000])),
-                format!(
-                    "--window-bytes {} --kept-bytes {}",
-                    // If a thousand messages overtake each other, a window that cannot shrink is sent again and again.
-                    random.choose(&[1, 400, 64_000.min(2000 * message_entries)]),
-                    random.choose(&[0, 1000, 64_000])
-                ),
-                format!("--reorder {}", !random.one_in(3)),
-                format!("--buggify {}", Time(if random.one_in(4) { Duration::ZERO } else { duration })),
-            ]
-            .join(" ")
+            // A leader at its limit refuses reads, and a short lease ends early. Both would hide a wrong lease.
+            let limits = if stresses_leases { String::new() } else { small_limits(&mut random) };
+            small_sizes(&mut random, duration) + &limits
         };
         let flags = [
             format!("--election-timeout {election_ms}ms --heartbeat-interval {}ms", election_ms / heartbeats),
@@ -130,13 +120,26 @@ impl Plan {
         let loss = (!is_large && random.one_in(3)).then(|| random.choose(&LOSSES));
         // Vary the pause between faults, so that some runs have few faults and others many.
         let (pause_ms, servers) = (random.between(100, 3000), servers.into());
+        let requests = requests::draw(&mut random, duration, servers, &load);
         let mut faults = Faults::new(random, servers, reads == "lease").draw(duration, pause_ms, false);
         // The rare checks must not be left out because too few servers remain.
         let keeps_servers = is_large || check == Check::OneLink;
         faults.retain(|(at, fault)| *at < duration && !(keeps_servers && lost_by(fault).is_some()));
         let check = Some(check);
         let (flags, election) = (flags.join(" "), Duration::from_millis(election_ms));
-        Plan { seed, flags, duration, faults, check, loss, servers, election, load, is_simulated: true }
+        Plan {
+            seed,
+            flags,
+            duration,
+            faults,
+            requests,
+            check,
+            loss,
+            servers,
+            election,
+            load,
+            is_simulated: true,
+        }
     }
 
     /// Draws a plan for real processes with their usual settings: a soak test. It may run for hours, so the cluster is
@@ -150,6 +153,7 @@ impl Plan {
             flags,
             duration,
             faults,
+            requests: Vec::new(),
             check: None,
             loss: None,
             servers,
@@ -192,7 +196,17 @@ impl Plan {
         );
         let mut known: Vec<_> = (1..=*servers).map(NodeId).collect();
         let (mut now, mut previous) = (Duration::ZERO, None);
+        let mut requests = self.requests.iter().filter(|(at, _)| *at < self.duration).peekable();
+        let mut requests_until = |until: Duration, now: &mut Duration| {
+            let mut lines = String::new();
+            while let Some((at, request)) = requests.next_if(|(at, _)| *at < until) {
+                lines += &wait(at.saturating_sub(std::mem::replace(now, *at)));
+                lines += &(request.to_string() + "\n");
+            }
+            lines
+        };
         for (at, fault) in &self.faults {
+            text += &requests_until(*at, &mut now);
             text += &wait(at.saturating_sub(std::mem::replace(&mut now, *at)));
             text += &if self.is_simulated {
                 attempt(fault.clone(), &mut known)
@@ -205,6 +219,7 @@ impl Plan {
                 text += RECOVERS;
             }
         }
+        text += &requests_until(self.duration, &mut now);
         text += &wait(self.duration.saturating_sub(now));
         if !self.is_simulated {
             return vec![(LIVENESS, text + "stop-load\nexpect all caught up within 20s\n")];
@@ -217,11 +232,16 @@ impl Plan {
     /// or shrink over time.
     fn for_processes(&self, fault: &Fault) -> String {
         match *fault {
-            Fault::CutPower(Some(server)) | Fault::FailWrite(server) => format!("try kill {server}\n"),
+            Fault::CutPower(Some(server)) | Fault::FailWrite(server) => {
+                self.for_processes(&Fault::Kill(server))
+            }
             Fault::CutPower(None) => {
                 (1..=self.servers).map(|server| format!("try kill n{server}\n")).collect::<Vec<_>>().concat()
             }
             Fault::Propose(Proposal::Add(server)) => format!("add {server}\n{RECOVERS}remove {server}\n"),
+            Fault::Propose(Proposal::Demote(server)) => {
+                format!("demote {server}\n{RECOVERS}promote {server}\n")
+            }
             Fault::Propose(Proposal::Promote(_) | Proposal::Remove(_)) | Fault::Data(..) => String::new(),
             // Use a link of the leader: followers send each other nothing, so a fault between them would never fire.
             Fault::Link { fault, .. } => {
@@ -233,6 +253,53 @@ impl Plan {
             _ => attempt(fault.clone(), &mut (1..=self.servers).map(NodeId).collect()),
         }
     }
+}
+
+/// Draws the flags for messages, snapshots and rare events in a run with small values.
+fn small_sizes(random: &mut Random, duration: Duration) -> String {
+    let compaction =
+        random.choose(&["count 0", "count 20", "count 20", "count 100", "count 500", "bytes 4KB"]);
+    let message_entries = random.choose(&[1, 4, 1024]);
+
+    // If a thousand messages overtake each other, a window that cannot shrink is sent again and again.
+    let large_window = 64_000.min(2000 * message_entries);
+    let (window_min, window_max) =
+        random.choose(&[(1, 1), (400, 400), (large_window, large_window), (200, large_window)]);
+
+    [
+        format!("--snapshot-{compaction}"),
+        format!("--disk-io {}", if random.one_in(4) { "inline" } else { "parallel" }),
+        format!("--message-entries {message_entries}"),
+        format!("--mtu {}", random.choose(&[576, 1500, 1500, 9000])),
+        format!("--chunk-bytes {}", random.choose(&[64, 1000])),
+        format!("--window-bytes {window_min}..{window_max}"),
+        format!("--kept-bytes {}", random.choose(&[0, 1000, 64_000])),
+        format!("--reorder {}", !random.one_in(3)),
+        format!("--buggify {}", Time(if random.one_in(4) { Duration::ZERO } else { duration })),
+    ]
+    .join(" ")
+}
+
+/// Draws the limits that a real server reaches only after a long time or under a heavy load, so that a short run
+/// reaches them. Returns their flags, each after a space.
+///
+/// Each limit keeps its real value in some runs, because a server that refuses requests can hide other bugs.
+fn small_limits(random: &mut Random) -> String {
+    let choices = [
+        ("max-uncommitted", ["3", "8"]),
+        ("max-wait", ["1s", "3s"]),
+        ("max-sessions", ["4", "6"]),
+        ("applied-at-once", ["1", "5"]),
+        ("max-clock-drift", ["15%", "50%"]),
+    ];
+
+    let mut flags = String::new();
+    for (name, values) in choices {
+        if random.one_in(3) {
+            flags.extend([" --", name, " ", random.choose(&values)]);
+        }
+    }
+    flags
 }
 
 fn wait(time: Duration) -> String {

@@ -46,6 +46,6 @@ fn a_hundred_seeds_check_every_property() {
         assert_eq!(plan.properties().len(), plan.scenario().steps.len());
         plan.properties()
     });
-    // Recovery, fifteen checks after it, and three about lost data.
-    assert_eq!(properties.collect::<BTreeSet<_>>().len(), 19);
+    // Recovery, idleness, fifteen checks after it, and three about lost data.
+    assert_eq!(properties.collect::<BTreeSet<_>>().len(), 20);
 }

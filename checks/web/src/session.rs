@@ -140,8 +140,7 @@ pub(crate) fn simulate(
 ) -> Result<Run, Refused> {
     let setup =
         Setup { command: "raftlab run session.scenario".into(), samples, ..Setup::new(scenario.clone()) };
-    let bytes =
-        setup.requests().map(|request| request.key.len() + request.value.as_ref().map_or(0, String::len));
+    let bytes = setup.requests().map(|request| request.key.len() + request.action.value_bytes());
     let steps_max = if has_load(scenario) { LOADED_STEPS_MAX } else { STEPS_MAX };
     let steps_max = steps_max / (1 + bytes.sum::<usize>() / BYTES_PER_STEP) as u64;
     let cluster = simulated::cluster(setup, Box::new(|_| {}), Limits { steps_max, cancel: cancel.clone() })?;

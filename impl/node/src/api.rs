@@ -23,7 +23,7 @@ use crate::peers::HostPort;
 use crate::role::Role;
 
 /// Request to the key-value store.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, strum::IntoStaticStr)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, strum::IntoStaticStr, strum::VariantNames)]
 #[serde(tag = "op", rename_all = "lowercase", deny_unknown_fields)]
 #[strum(serialize_all = "lowercase")]
 pub enum KvRequest {
@@ -91,7 +91,9 @@ pub struct SessionRequest {
 }
 
 /// Consistency of a read.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, strum::EnumString)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, strum::EnumString, strum::VariantNames,
+)]
 #[serde(rename_all = "lowercase")]
 #[strum(serialize_all = "lowercase")]
 pub enum Consistency {
@@ -150,8 +152,9 @@ pub struct Opened {
 }
 
 /// Request to change the membership or the leader.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, strum::VariantNames)]
 #[serde(tag = "op", rename_all = "kebab-case", deny_unknown_fields)]
+#[strum(serialize_all = "kebab-case")]
 pub enum MemberRequest {
     /// Adds a server as a learner. Its addresses are written to the log first.
     AddLearner {

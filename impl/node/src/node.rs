@@ -19,6 +19,8 @@
 //! If an entry is truncated, its client gets no reply yet, because a later leader may still commit the entry. A client
 //! that does not know the outcome of its command sends it again, in the same session and with the same number.
 
+mod pending;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::mem;
 use std::sync::Arc;
@@ -29,6 +31,7 @@ use raftlab_core::{
     Standing, Time, Timing, Write,
 };
 
+pub use self::pending::PendingWork;
 use crate::kv::{Applied, Bytes, Command, MemberChange, Pair, Store};
 use crate::lag::Lag;
 use crate::peers::Address;
@@ -52,11 +55,29 @@ const FULL_DISK_PAUSE: u64 = 10;
 /// heartbeats must not wait for that.
 pub const APPLIED_AT_ONCE: usize = 4096;
 
+/// Limits of a [`Node`]. Real servers have the defaults. The simulator makes them small, so that a short run reaches them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct NodeLimits {
+    /// Maximum time until a client gets a reply. The default is [`WAIT_MAX`].
+    pub wait: Span,
+    /// Maximum number of uncommitted entries, and of unconfirmed reads. The default is [`UNCOMMITTED_MAX`].
+    pub uncommitted: u64,
+    /// Maximum number of entries that are applied for one [`Output`]. The default is [`APPLIED_AT_ONCE`].
+    pub applied_at_once: usize,
+}
+
+impl Default for NodeLimits {
+    fn default() -> NodeLimits {
+        NodeLimits { wait: WAIT_MAX, uncommitted: UNCOMMITTED_MAX, applied_at_once: APPLIED_AT_ONCE }
+    }
+}
+
 /// Server that is driven by a host.
 #[derive(Debug)]
 pub struct Node {
     driver: Driver,
     timing: Timing,
+    limits: NodeLimits,
     store: Store,
     /// Work that the driver has released for `store`, and that did not fit into the last output.
     unapplied: VecDeque<Apply>,
@@ -87,8 +108,8 @@ struct Waiter {
 }
 
 impl Waiter {
-    fn has_timed_out(self, now: Time) -> bool {
-        self.since.after(WAIT_MAX) <= now
+    fn has_timed_out(self, now: Time, wait: Span) -> bool {
+        self.since.after(wait) <= now
     }
 }
 
@@ -244,6 +265,7 @@ impl Node {
         Node {
             driver,
             timing,
+            limits: NodeLimits::default(),
             store,
             unapplied: VecDeque::new(),
             received: VecDeque::new(),
@@ -257,6 +279,17 @@ impl Node {
             counters: Counters::default(),
             output: Output::default(),
         }
+    }
+
+    /// Replaces the default limits.
+    #[must_use]
+    pub fn with_limits(self, limits: NodeLimits) -> Node {
+        Node { limits, ..self }
+    }
+
+    /// Returns the limits.
+    pub fn limits(&self) -> NodeLimits {
+        self.limits
     }
 
     /// Returns the driver, which knows the timers and what waits for the disk.
@@ -359,7 +392,7 @@ impl Node {
 
     /// Applies what is committed, and returns what the host must do because of all inputs since the last call.
     pub fn output(&mut self) -> Output {
-        self.output_applying(APPLIED_AT_ONCE)
+        self.output_applying(self.limits.applied_at_once)
     }
 
     /// Returns the [`output`](Node::output), but applies at most `limit` entries and reads for it.
@@ -396,7 +429,7 @@ impl Node {
         let reply = match request {
             Request::GetStale(key) => self.value(&key),
             Request::Export => Reply::Store(Box::new(self.store.clone())),
-            Request::Execute(_) | Request::Get(_) if self.backlog() >= UNCOMMITTED_MAX => Reply::Busy,
+            Request::Execute(_) | Request::Get(_) if self.backlog() >= self.limits.uncommitted => Reply::Busy,
             Request::Get(key) => return self.read(now, id, key),
             Request::Execute(command) => return self.ask(now, id, Input::Propose(command.encode())),
             Request::Change(change) => return self.change(now, id, change, None),
@@ -536,13 +569,14 @@ impl Node {
     /// Replies to the clients that have waited for [`WAIT_MAX`]. They come first in the maps, because ids increase with
     /// time.
     fn answer_timed_out(&mut self, now: Time) {
+        let wait = self.limits.wait;
         let proposals = std::iter::from_fn(|| {
             let first = self.proposals.first_entry()?;
-            first.get().has_timed_out(now).then(|| first.remove())
+            first.get().has_timed_out(now, wait).then(|| first.remove())
         });
         let reads = std::iter::from_fn(|| {
             let first = self.reads.first_entry()?;
-            first.get().0.has_timed_out(now).then(|| first.remove().0)
+            first.get().0.has_timed_out(now, wait).then(|| first.remove().0)
         });
         self.output.replies.extend(proposals.chain(reads).map(|waiter| (waiter.request_id, Reply::Unknown)));
     }

@@ -90,6 +90,15 @@ impl Operation {
 }
 
 impl Action {
+    /// Returns the total length of the values in the request, in bytes.
+    pub fn value_bytes(&self) -> usize {
+        match self {
+            Action::Put(value) => value.len(),
+            Action::Cas { expected, value } => expected.iter().chain(value).map(String::len).sum(),
+            Action::Get | Action::Delete => 0,
+        }
+    }
+
     /// Returns the name used in files.
     pub const fn name(&self) -> &'static str {
         match self {

@@ -5,6 +5,7 @@
 //! simulated clients follow the same [`Retry`]; here, servers have names instead of addresses, and time is virtual.
 
 use std::collections::BTreeMap;
+use std::num::NonZeroUsize;
 
 use raftlab_core::{Change, NodeId, Request, Sequence, SessionId, Span, Time};
 use raftlab_node::kv::{Applied, Bytes, Command, Operation, Response};
@@ -33,6 +34,8 @@ pub enum ClientRequest {
     Get(Bytes),
     /// Reads a key from the server's state machine, which may lag behind.
     GetStale(Bytes),
+    /// Downloads the server's whole store, which may lag behind.
+    Export,
     /// Changes the configuration.
     Change(Change),
     /// Transfers leadership.
@@ -46,6 +49,8 @@ pub enum ClientResponse {
     Done(Response),
     /// The value of the key, if it has one.
     Value(Option<Bytes>),
+    /// The store was downloaded.
+    Exported,
     /// The configuration change is committed, or the leadership transfer has begun.
     Changed,
     /// The request had no effect and never will, for this reason.
@@ -110,18 +115,22 @@ pub enum NextStep {
 }
 
 /// All clients of a simulation.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct Clients {
     all: BTreeMap<ClientId, Client>,
     /// Servers that the clients know, in the order in which they are tried.
     pub servers: Vec<NodeId>,
     attempts: u64,
+    /// Number of sessions that the servers keep.
+    sessions_max: NonZeroUsize,
 }
 
 #[derive(Debug, Default)]
 struct Client {
     retry: Retry,
     session: Option<(SessionId, u64)>,
+    /// Number of requests for a session that this client has sent.
+    opens_sent: usize,
     in_progress: Option<InProgress>,
     options: ClientOptions,
 }
@@ -146,6 +155,10 @@ struct InProgress {
     asked_at: Time,
     /// Sequence number of the command in its session. `None` until the command is first sent in a session.
     sequence: Option<u64>,
+    /// Number of times that the command was sent under this sequence number.
+    times_sent: u32,
+    /// True if the command has moved to a new session, because the first one had expired.
+    has_changed_session: bool,
     attempt: u64,
     /// Reason why the last attempt failed.
     last_failure: &'static str,
@@ -156,6 +169,10 @@ impl ClientRequest {
         matches!(self, ClientRequest::Change(_) | ClientRequest::Transfer(_))
     }
 
+    fn is_read(&self) -> bool {
+        matches!(self, ClientRequest::Get(_) | ClientRequest::GetStale(_) | ClientRequest::Export)
+    }
+
     /// Returns the final response to this request, if `reply` settles it.
     fn final_response(&self, reply: &Reply) -> Option<ClientResponse> {
         Some(match reply {
@@ -163,6 +180,7 @@ impl ClientRequest {
             Reply::Done(..) if self.reconfigures() => ClientResponse::Changed,
             Reply::Transferring(to) if *self == ClientRequest::Transfer(*to) => ClientResponse::Changed,
             Reply::Value(pair) => ClientResponse::Value(pair.as_ref().map(|pair| pair.value.clone())),
+            Reply::Store(_) => ClientResponse::Exported,
             Reply::Refused(refusal) => ClientResponse::NotDone(refusal.to_string()),
             Reply::NoPeer(server) => ClientResponse::NotDone(format!("there is no voter {server}")),
             Reply::WasRemoved(server) => {
@@ -174,6 +192,11 @@ impl ClientRequest {
 }
 
 impl Clients {
+    /// Creates an empty set of clients, for servers that keep `sessions_max` sessions.
+    pub fn new(sessions_max: NonZeroUsize) -> Clients {
+        Clients { all: BTreeMap::new(), servers: Vec::new(), attempts: 0, sessions_max }
+    }
+
     /// Adds a client.
     pub fn add(&mut self, options: ClientOptions) -> ClientId {
         let id = ClientId(self.all.len() as u64 + 1);
@@ -199,9 +222,40 @@ impl Clients {
         let Some(state) = self.all.get_mut(&client) else { return NextStep::Nothing };
         state.retry.begin(now.after(timeout));
         let last_failure = "no server was tried";
-        state.in_progress =
-            Some(InProgress { request, asked_at: now, sequence: None, attempt, last_failure });
+        state.in_progress = Some(InProgress {
+            request,
+            asked_at: now,
+            sequence: None,
+            times_sent: 0,
+            has_changed_session: false,
+            attempt,
+            last_failure,
+        });
         state.ask(&self.servers, now)
+    }
+
+    /// Checks the result of an attempt against what only clients know: what they have sent before.
+    ///
+    /// # Errors
+    ///
+    /// Returns a sentence that says why the protocol cannot give this reply.
+    pub fn check(&self, client: ClientId, attempt: u64, result: &AttemptResult) -> Result<(), String> {
+        let AttemptResult::Reply(Reply::Done(entry, applied)) = result else { return Ok(()) };
+        let in_progress = self.all.get(&client).and_then(|client| client.in_progress.as_ref());
+        let Some(request) = in_progress.filter(|request| request.attempt == attempt) else { return Ok(()) };
+        let opens_sent = || self.all.values().map(|client| client.opens_sent).sum::<usize>();
+
+        let contradiction = match applied {
+            Applied::Discarded => "counts as answered, but its client still waits",
+            Applied::Done { is_repeated: true, .. } if request.times_sent <= 1 => {
+                "counts as repeated, but its client sent it only once"
+            }
+            Applied::Expired if opens_sent() <= self.sessions_max.get() => {
+                "found its session expired, but the table of sessions was never full"
+            }
+            _ => return Ok(()),
+        };
+        Err(format!("the command at {entry} {contradiction}"))
     }
 
     /// Handles the result of an attempt.
@@ -247,6 +301,7 @@ impl Client {
         let ask = match &request.request {
             ClientRequest::Get(key) => node::Request::Get(key.clone()),
             ClientRequest::GetStale(key) => node::Request::GetStale(key.clone()),
+            ClientRequest::Export => node::Request::Export,
             ClientRequest::Change(Change::AddLearner(id)) => {
                 node::Request::Add(*id, crate::server::address_of(*id))
             }
@@ -256,8 +311,12 @@ impl Client {
                 node::Request::Execute(Command::Execute { request: None, operation: operation.clone() })
             }
             ClientRequest::Execute(operation) => match &mut self.session {
-                None => node::Request::Execute(Command::Open),
+                None => {
+                    self.opens_sent += 1;
+                    node::Request::Execute(Command::Open)
+                }
                 Some((session, next)) => {
+                    request.times_sent += 1;
                     let sequence = *request.sequence.get_or_insert_with(|| {
                         *next += 1;
                         *next
@@ -294,15 +353,15 @@ impl Client {
     ) -> NextStep {
         let Some(request) = &mut self.in_progress else { return NextStep::Nothing };
         let is_opening = matches!(request.request, ClientRequest::Execute(_)) && request.sequence.is_none();
-        let is_change = !matches!(request.request, ClientRequest::Get(_) | ClientRequest::GetStale(_));
+        let is_change = !request.request.is_read();
         // The reason for a failed attempt, whether it may have taken effect, and the leader, if the reply names one.
         let (last_failure, may_be_done, leader) = match result {
             AttemptResult::Reply(Reply::Done(_, Applied::Opened(session))) => {
                 self.session = Some((*session, 0));
                 return self.ask(servers, now);
             }
-            AttemptResult::Reply(Reply::Done(entry, Applied::Discarded)) => {
-                panic!("the command at {entry} counts as answered, but its client still waits")
+            AttemptResult::Reply(Reply::Done(_, Applied::Expired)) => {
+                return self.leave_expired_session(id, servers, now, rng);
             }
             AttemptResult::Reply(reply) => match (request.request.final_response(reply), reply) {
                 (Some(response), _) => return self.done(id, response, now),
@@ -310,7 +369,9 @@ impl Client {
                 (_, Reply::Transferring(to)) => ("the server is transferring leadership", false, Some(*to)),
                 (_, Reply::Replaced) => ("another leader replaced the entry", false, None),
                 (_, Reply::Busy) => ("the server has too many uncommitted entries", false, None),
-                _ => ("the outcome is lost", true, None),
+                (_, Reply::Unknown) => ("the outcome is lost", true, None),
+                // The simulation has reported this as a violation, and goes on to show the consequences.
+                _ => ("the reply is impossible", true, None),
             },
             AttemptResult::Unreachable => ("the server is down", false, None),
             AttemptResult::Busy => ("the server's inbox is full", false, None),
@@ -330,6 +391,32 @@ impl Client {
         let known = if self.options.only.is_some() { 1 } else { servers.len() };
         let step = self.retry.fail(FailedAttempt { may_be_done, is_final, next }, known, now, rng);
         self.take_step(id, step, servers, now)
+    }
+
+    /// Handles the reply that the session has expired. If no earlier attempt can have taken effect, the command is sent
+    /// in a new session, once.
+    fn leave_expired_session(
+        &mut self,
+        id: ClientId,
+        servers: &[NodeId],
+        now: Time,
+        rng: &mut ChaCha8Rng,
+    ) -> NextStep {
+        let Some(request) = &mut self.in_progress else { return NextStep::Nothing };
+        self.session = None;
+        request.last_failure = "the session has expired";
+
+        let failure = FailedAttempt { may_be_done: false, is_final: true, next: NextServer::Same };
+        let step = self.retry.fail(failure, servers.len(), now, rng);
+        if step != Step::NotDone || request.has_changed_session {
+            return self.take_step(id, step, servers, now);
+        }
+
+        request.has_changed_session = true;
+        request.sequence = None;
+        request.times_sent = 0;
+        self.retry.begin(self.retry.deadline());
+        self.ask(servers, now)
     }
 
     fn take_step(&mut self, id: ClientId, step: Step, servers: &[NodeId], now: Time) -> NextStep {

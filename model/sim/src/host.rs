@@ -3,13 +3,15 @@
 //! A host does nothing by itself. Its caller decides what happens next: an event, a timer, a write that starts or
 //! finishes, a crash.
 
+use std::num::NonZeroUsize;
 use std::sync::Arc;
 
 use raftlab_core::{Batch, Config, ConfigError, Durable, Entry, Index, NodeId, Time, Write};
 use raftlab_node::amnesia::{Amnesia, AmnesiaGuard};
 use raftlab_node::disk::{Disk, Fault, MemoryDisk};
-use raftlab_node::kv::RestoreError;
-use raftlab_node::node::{Node, NodeInput, Observer, Output, Settings};
+use raftlab_node::kv::{RestoreError, Store};
+use raftlab_node::node::{Node, NodeInput, NodeLimits, Observer, Output, Settings};
+use raftlab_node::peers::Peers;
 use raftlab_node::snapshots::{self, JobError, Snapshots};
 use raftlab_node::wal::{Identity, OpenError, Wal, WriteError};
 
@@ -42,7 +44,20 @@ pub struct Host {
     longest_log_bytes: u64,
     /// Batch that the disk is writing.
     writing: Option<Batch>,
+    /// Snapshot file that a fault has damaged while this process ran.
+    pub(crate) damaged_snapshot: Option<String>,
     bugs: Arc<dyn HostBugs>,
+}
+
+/// Settings of a [`Host`]: those of a real server, and the limits that are constants there.
+#[derive(Clone, Copy, Debug)]
+pub struct HostSettings {
+    /// Settings of the node.
+    pub node: Settings,
+    /// Limits of the node.
+    pub limits: NodeLimits,
+    /// Maximum number of sessions. A store that is loaded from a snapshot keeps its own.
+    pub sessions_max: NonZeroUsize,
 }
 
 /// An error that prevents a server from starting.
@@ -92,17 +107,22 @@ impl Host {
         (identity, segment_bytes): (Identity, u64),
         incarnation: u64,
         config: Config,
-        settings: Settings,
+        settings: HostSettings,
         now: Time,
         observer: impl FnOnce() -> Option<Box<dyn Observer>>,
     ) -> Result<Host, StartError> {
+        let HostSettings { node: settings, limits, sessions_max } = settings;
         let mut opened = Wal::open(disk.clone(), identity, segment_bytes)?;
         let amnesia =
             AmnesiaGuard::start(&mut opened.wal, incarnation, settings.timing).map_err(OpenError::from)?;
-        let store = snapshots::load(&disk, opened.durable.snapshot.as_deref())?;
+        let store = match opened.durable.snapshot.as_deref() {
+            None => Store::new(sessions_max, Peers::default()),
+            snapshot => snapshots::load(&disk, snapshot)?,
+        };
         let log_bytes = opened.durable.log.entries().iter().map(Entry::size).sum();
         let first_files = disk.names().map_or(0, |names| names.len() as u64);
-        let node = Node::recover(config, opened.durable, store, settings, now, observer());
+        let node =
+            Node::recover(config, opened.durable, store, settings, now, observer()).with_limits(limits);
         let snapshots = Snapshots::new(disk.clone());
         let log = (identity, segment_bytes);
         Ok(Host {
@@ -116,6 +136,7 @@ impl Host {
             log_bytes,
             longest_log_bytes: log_bytes,
             writing: None,
+            damaged_snapshot: None,
             bugs: Arc::new(NoBugs),
         })
     }
@@ -196,6 +217,12 @@ impl Host {
     /// Asserts that the server starts from `disk` with one of the `possible` contents, and after another power cut with
     /// the same. A start rewrites files, so its mistakes may show only at the next one.
     fn assert_recovers(&self, disk: &MemoryDisk, possible: &[Durable]) {
+        // The server is right to refuse a disk that still has the damaged file.
+        if self.damaged_snapshot.as_ref().is_some_and(|name| disk.names().unwrap_or_default().contains(name))
+        {
+            return;
+        }
+
         let id = self.node.raft().id();
         let recover = |disk: &MemoryDisk| -> Result<Durable, StartError> {
             let durable = Wal::open(disk.clone(), self.log.0, self.log.1)?.durable;

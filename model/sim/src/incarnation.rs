@@ -1,13 +1,14 @@
 //! One incarnation of a server's process: its inbox, its core, and the write in progress.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::mem;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
 use raftlab_core::{
-    Body, Compaction, Entry, Index, Input as CoreInput, Message, NodeId, Raft, Snapshot, Span, Time, Write,
+    Body, ChunkToSend, Compaction, Entry, Index, Input as CoreInput, LogId, Message, NodeId, Raft, Snapshot,
+    Span, Time, Write,
 };
 use raftlab_node::amnesia::Amnesia;
 use raftlab_node::chaos::{DiskFault, Fault, FaultCounters};
@@ -15,11 +16,12 @@ use raftlab_node::clock::Clock;
 use raftlab_node::disk::MemoryDisk;
 use raftlab_node::event::EventKind;
 use raftlab_node::kv::Store;
-use raftlab_node::node::{APPLIED_AT_ONCE, NodeInput, Output, Reply, Request, RequestId};
+use raftlab_node::node::{NodeInput, Output, PendingWork, Reply, Request};
 use raftlab_node::peers::Peers;
 use raftlab_node::snapshots::{self, Done, Job, SnapshotInput};
 use raftlab_node::status::Status;
 use raftlab_node::syncs::SyncDurations;
+use raftlab_node::wal::snapshot_name;
 use raftlab_node::wire::Received;
 use raftlab_units::micros;
 use rand_chacha::ChaCha8Rng;
@@ -34,6 +36,8 @@ use crate::host::{EndError, Host};
 use crate::host_bugs::HostBugs;
 use crate::physics::Durations;
 use crate::server::address_of;
+use crate::tickets::{Tickets, operation_name};
+use crate::violation::Violation;
 
 /// Maximum number of inputs that wait for a core, as in a real process.
 const INBOX_MAX: usize = 8192;
@@ -48,8 +52,9 @@ pub struct Incarnation {
     /// Addresses from the start of the process, and of the servers that it has heard from.
     known: Peers,
     inbox: VecDeque<Input>,
-    tickets: BTreeMap<RequestId, (ClientId, u64)>,
-    request_id: u64,
+    tickets: Tickets,
+    /// True if the process has begun a transfer of its snapshot after a fault damaged that file.
+    has_begun_damaged_transfer: bool,
     /// End of the current pause, if the process is paused.
     pub paused_until: Option<Time>,
     writing: Option<Writing>,
@@ -131,6 +136,12 @@ pub struct Outgoing {
     pub events: Vec<EventKind>,
     /// Error that ended the process.
     pub ended: Option<EndError>,
+    /// Names of the API's operations that the node has handled, one for each request.
+    pub operations: Vec<&'static str>,
+    /// Last entry of a received snapshot that did not match its checksum.
+    pub rejected_snapshot: Option<LogId>,
+    /// Things that the server did, and must not do.
+    pub violations: Vec<Violation>,
 }
 
 impl Incarnation {
@@ -148,8 +159,8 @@ impl Incarnation {
             began: now,
             known: peers,
             inbox: VecDeque::new(),
-            tickets: BTreeMap::new(),
-            request_id: 0,
+            tickets: Tickets::default(),
+            has_begun_damaged_transfer: false,
             paused_until: None,
             writing: None,
             chunks_stored_at: now,
@@ -176,7 +187,19 @@ impl Incarnation {
 
     /// Returns the number of waiting clients and inputs.
     pub fn waiting(&self) -> usize {
-        self.tickets.len() + self.inbox.len()
+        self.tickets.waiting() + self.inbox.len()
+    }
+
+    /// Returns the length of every queue of the node and its host, and every count of work in progress.
+    pub fn pending_work(&self) -> Vec<PendingWork> {
+        let mut work = self.host.node.pending_work();
+        work.extend([
+            ("requests without a reply", self.tickets.waiting() as u64),
+            ("inputs in the inbox", self.inbox.len() as u64),
+            ("writes in progress", self.host.writing().len() as u64),
+            ("snapshots that are being taken", u64::from(self.taking.is_some())),
+        ]);
+        work
     }
 
     /// Adds an input to the inbox.
@@ -276,21 +299,26 @@ impl Incarnation {
             if now < disk.physics.buggify.until && self.host.is_segment_full() {
                 self.host.assert_recoverable(|| rng.next_u32() & 1 == 0);
             }
+            self.tickets.note_commits(self.host.node.raft());
             self.host.prepare()?;
         }
         while self.takes_input() {
             let Some(input) = self.inbox.pop_front() else { break };
             if let Input::Job(job) = input {
                 self.run_job(job, now, disk.physics, rng)?;
-            } else if let Some(event) = self.event_for(input, now, || disk.write_time(rng))? {
+            } else if let Some(event) = self.event_for(input, now, local, || disk.write_time(rng))? {
                 self.step(local, event);
             }
         }
-        if self.takes_input() {
+        let has_woken = self.takes_input();
+        if has_woken {
             self.host.node.wake(local);
         }
         loop {
-            let output = self.host.output(if now < self.applies_from { 0 } else { APPLIED_AT_ONCE });
+            let applied_max =
+                if now < self.applies_from { 0 } else { self.host.node.limits().applied_at_once };
+            let mut output = self.host.output(applied_max);
+            self.answer_clients(&mut output, local);
             self.carry_out(output, now, disk.physics, rng)?;
             let writes = self.host.writing();
             if self.writing.is_some() || writes.is_empty() {
@@ -305,6 +333,11 @@ impl Incarnation {
             self.writing = Some(Writing { since: now, is_done: false, stalls: self.out.disk.is_none() });
             break;
         }
+        if has_woken && self.tickets.is_any_overdue(&self.host.node, local) {
+            let id = self.host.node.raft().id();
+            let message = format!("{id} lets a client wait for longer than its limit, without a reply");
+            self.out.violations.push(Violation::Reply(message));
+        }
         self.assert_nothing_is_forgotten();
         // This write takes no time here, so it waits for a disk without faults.
         if self.writing.is_none() && disk.fault == DiskFault::default() {
@@ -317,7 +350,10 @@ impl Incarnation {
     fn assert_nothing_is_forgotten(&self) {
         let (node, raft) = (&self.host.node, self.host.node.raft());
         let (id, applied, base) = (raft.id(), node.store().applied().index, raft.log().base().index);
-        assert!(self.tickets.len() <= node.proposals() + node.reads(), "{id} will never answer a request");
+        assert!(
+            self.tickets.waiting() <= node.proposals() + node.reads(),
+            "{id} will never answer a request"
+        );
         let is_idle = self.taking.is_none() && node.next_due() != Some(Time(0));
         let may_wait = raft.all_progress().any(|(_, progress)| progress.match_index < base);
         if let Some(count) = self.snapshot_count.filter(|_| is_idle && !may_wait && raft.can_compact(applied))
@@ -335,6 +371,7 @@ impl Incarnation {
         &mut self,
         input: Input,
         now: Time,
+        local: Time,
         mut write_time: impl FnMut() -> Span,
     ) -> Result<Option<NodeInput>, Amnesia> {
         let raft = self.host.node.raft();
@@ -368,9 +405,9 @@ impl Incarnation {
             }
             Input::Request(client, attempt, mut ask) => {
                 self.bugs.corrupt_request(&mut ask);
-                self.request_id += 1;
-                self.tickets.insert(RequestId(self.request_id), (client, attempt));
-                Some(NodeInput::Request(RequestId(self.request_id), ask))
+                self.out.operations.push(operation_name(&ask, raft));
+                let id = self.tickets.open(client, attempt, ask.clone(), &self.host.node, local);
+                Some(NodeInput::Request(id, ask))
             }
         })
     }
@@ -383,14 +420,36 @@ impl Incarnation {
             }
             _ => None,
         };
+        let request = if let NodeInput::Request(id, _) = event { Some(id) } else { None };
         self.host.node.step(local, event);
+        if let Some(id) = request {
+            self.tickets.note_entry(id, self.host.node.raft());
+        }
+        self.tickets.note_commits(self.host.node.raft());
+
         let Some((before, from, message)) = heard else { return };
         for (from, message) in self.bugs.inject_messages(&before, self.host.node.raft(), (from, &message)) {
             self.host.node.step(local, receive(from, message));
         }
     }
 
-    /// Carries out an output.
+    /// Takes the replies out of an output, checks them, and sends them.
+    fn answer_clients(&mut self, output: &mut Output, local: Time) {
+        let node = &self.host.node;
+        self.tickets.note_commits(node.raft());
+
+        for (request_id, reply) in output.replies.drain(..) {
+            let Some(ticket) = self.tickets.close(request_id) else {
+                let message = format!("{} answered a request twice", node.raft().id());
+                self.out.violations.push(Violation::Reply(message));
+                continue;
+            };
+            self.out.violations.extend(ticket.check(&reply, node, local).err().map(Violation::Reply));
+            self.out.replies.push((ticket.client, ticket.attempt, reply));
+        }
+    }
+
+    /// Carries out the messages and the jobs of an output.
     fn carry_out(
         &mut self,
         output: Output,
@@ -398,11 +457,7 @@ impl Incarnation {
         physics: &Durations,
         rng: &mut ChaCha8Rng,
     ) -> Result<(), EndError> {
-        let Output { messages, replies, jobs, .. } = output;
-        for (request_id, reply) in replies {
-            let (client, attempt) = self.tickets.remove(&request_id).expect("a request gets only one reply");
-            self.out.replies.push((client, attempt, reply));
-        }
+        let Output { messages, jobs, .. } = output;
         for (to, message) in messages {
             self.send(to, message);
         }
@@ -429,6 +484,7 @@ impl Incarnation {
         if let Job::Take(store) = &job {
             (self.taken, self.taking) = (store.applied().index, Some(store.clone()));
         }
+        let chunk_to_send = if let Job::Send(chunk) = &job { Some(chunk.clone()) } else { None };
         self.host.disk().set_full(physics.buggify.draw(no_room, now, rng).is_some());
         let result = self.host.snapshots.step(job);
         self.host.disk().set_full(false);
@@ -440,12 +496,16 @@ impl Incarnation {
                 return Ok(());
             }
             ControlFlow::Break(Done::Message(to, message)) => {
+                chunk_to_send.inspect(|chunk| self.check_sent_chunk(chunk));
                 self.send(to, message);
                 return Ok(());
             }
             ControlFlow::Break(Done::Input(input)) => {
                 if let SnapshotInput::Finished(CoreInput::Compact { length, reference, .. }, _) = &input {
                     self.assert_restorable(*length, reference);
+                }
+                if let SnapshotInput::Damaged(chunk) = &input {
+                    self.out.rejected_snapshot = Some(chunk.last);
                 }
                 (Span(0), Input::Node(NodeInput::Snapshot(input)))
             }
@@ -465,6 +525,23 @@ impl Incarnation {
         }
         self.out.deferred.push((took, input));
         Ok(())
+    }
+
+    /// Checks that the server completes no transfer of a snapshot that was already damaged when the transfer began.
+    fn check_sent_chunk(&mut self, chunk: &ChunkToSend) {
+        let ChunkToSend { to, snapshot, offset, length, .. } = chunk;
+        let Some(damaged) = &self.host.damaged_snapshot else { return };
+        if *damaged != snapshot_name(snapshot.last) || *length == 0 {
+            return;
+        }
+
+        self.has_begun_damaged_transfer |= *offset == 0;
+        if self.has_begun_damaged_transfer && offset + length == snapshot.length {
+            let id = self.host.node.raft().id();
+            let message =
+                format!("{id} sent its damaged snapshot up to {} to {to}, without noticing", snapshot.last);
+            self.out.violations.push(Violation::Snapshot(message));
+        }
     }
 
     /// Asserts that the snapshot that was just taken contains the whole store.
@@ -507,7 +584,7 @@ impl Incarnation {
             Input::Request(client, attempt, _) => Some((client, attempt)),
             Input::Node(_) | Input::Job(_) | Input::Deferred(..) | Input::Amnesia(_) => None,
         });
-        (disk, self.tickets.into_values().chain(asked).collect())
+        (disk, self.tickets.into_clients().chain(asked).collect())
     }
 }
 

@@ -16,6 +16,8 @@
 //! #     compaction: None,
 //! #     limits: Limits::default(),
 //! #     segment_bytes: 1 << 16,
+//! #     node_limits: raftlab_node::node::NodeLimits::default(),
+//! #     sessions_max: raftlab_node::kv::SESSIONS_MAX,
 //! # };
 //! let mut simulation = Simulation::new(42, spec, Durations::default(), Box::new(NoObserver));
 //! let ids = [1, 2, 3].map(NodeId);
@@ -42,6 +44,7 @@
 //! | `incarnation` | one run of that process: its inbox, its core, and the write in progress |
 //! | [`host`] | node, log and disk without a schedule |
 //! | [`client`] | clients that retry, as the real client library does |
+//! | [`tickets`], `violation` | the replies that a request can get, and what is reported otherwise |
 //! | [`host_bugs`] | bugs that a test can give to the hosts |
 //! | [`buggify`] | rare events, made frequent |
 //! | [`physics`] | latencies and bandwidths without faults |
@@ -61,6 +64,8 @@ mod incarnation;
 pub mod physics;
 pub mod server;
 pub mod simulation;
+pub mod tickets;
+mod violation;
 mod watch;
 
 pub use self::client::{ClientId, ClientOptions, ClientRequest, ClientResponse, FinishedRequest};
@@ -69,4 +74,5 @@ pub use self::host_bugs::{HostBugs, NoBugs};
 pub use self::physics::{Bandwidth, Durations, Latency};
 pub use self::server::{JoinMode, Refusal, Spec};
 pub use self::simulation::Simulation;
+pub use self::violation::Violation;
 pub use self::watch::{NoObserver, SimulationObserver};

@@ -1,6 +1,7 @@
 //! One server: its process, disk, clock and links, and the faults injected into them.
 
 use std::net::SocketAddr;
+use std::num::NonZeroUsize;
 use std::sync::Arc;
 
 use raftlab_core::{
@@ -11,7 +12,7 @@ use raftlab_node::clock::{Clock, TRUE_RATE_PPM};
 use raftlab_node::disk::{self, MemoryDisk};
 use raftlab_node::event::EventKind;
 use raftlab_node::metrics::Metrics;
-use raftlab_node::node::{Node, Observer, Settings};
+use raftlab_node::node::{Node, NodeLimits, Observer, PendingWork, Settings};
 use raftlab_node::peers::{Address, Peers};
 use raftlab_node::snapshots::JobError;
 use raftlab_node::status::Status;
@@ -21,7 +22,7 @@ use raftlab_node::wal::{Damage, Identity, Wal};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::RngCore;
 
-use crate::host::{EndError, Host, StartError};
+use crate::host::{EndError, Host, HostSettings, StartError};
 use crate::host_bugs::HostBugs;
 use crate::incarnation::{DiskCondition, Incarnation, Input, Outgoing};
 use crate::physics::Durations;
@@ -50,6 +51,10 @@ pub struct Spec {
     pub limits: Limits,
     /// Size of a log segment in bytes.
     pub segment_bytes: u64,
+    /// Limits on waiting clients and on applied entries.
+    pub node_limits: NodeLimits,
+    /// Maximum number of sessions. It is part of the replicated state, so it must not change during a simulation.
+    pub sessions_max: NonZeroUsize,
 }
 
 /// The way in which a server becomes a member of its cluster.
@@ -64,7 +69,7 @@ pub enum JoinMode {
 /// Reason why a server does not run although it should, if an injected fault explains it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refusal {
-    /// Its log was damaged, and recovery refused it.
+    /// Its log or its snapshot was damaged, and it has noticed that.
     DamagedLog,
     /// Its disk was replaced, and a peer proved that it has lost data.
     Amnesia,
@@ -200,6 +205,13 @@ impl Server {
         self.incarnation.as_ref().map_or(0, Incarnation::waiting)
     }
 
+    /// Returns the work that the server has not finished, without the kinds of which it has none. Returns nothing if the
+    /// server is down.
+    pub fn pending_work(&self) -> Vec<PendingWork> {
+        let all = self.incarnation.iter().flat_map(Incarnation::pending_work);
+        all.filter(|(_, amount)| *amount > 0).collect()
+    }
+
     /// Returns the disk. While the server is down, this is what its next start will read.
     pub fn disk(&self) -> &MemoryDisk {
         &self.disk
@@ -220,12 +232,13 @@ impl Server {
             return Err(StartError::Stalls(self.id));
         }
         let identity = Identity { cluster: CLUSTER, server: self.id };
-        let settings = Settings {
+        let node = Settings {
             timing: spec.timing,
             seed: rng.next_u64(),
             disk_io: spec.disk_io,
             compaction: spec.compaction,
         };
+        let settings = HostSettings { node, limits: spec.node_limits, sessions_max: spec.sessions_max };
         let (log, local) = ((identity, spec.segment_bytes), self.clock.now(now));
         if self.bugs.erases_rejected_log() && Wal::open(self.disk.clone(), log.0, log.1).is_err() {
             self.disk = MemoryDisk::default();
@@ -275,6 +288,9 @@ impl Server {
             EndError::Disk(_) | EndError::Snapshot(JobError::Disk(_)) if self.disk.has_failed() => {
                 self.ends += 1;
             }
+            EndError::Snapshot(JobError::Damaged(_)) if self.excuses.log_is_damaged => {
+                self.refusal = Some(Refusal::DamagedLog);
+            }
             EndError::Amnesia(_) if self.excuses.disk_is_replaced => self.refusal = Some(Refusal::Amnesia),
             _ => _ = self.failure.get_or_insert_with(|| format!("{} ended: {error}", self.id)),
         }
@@ -306,6 +322,21 @@ impl Server {
         let place = damage.inject(&self.disk, usize::try_from(rng.next_u32()).unwrap_or(0)).ok()??;
         self.excuses.log_is_damaged = true;
         Some(place)
+    }
+
+    /// Damages the newest snapshot, whether the server runs or not. Returns the file and the offset, or `None` if there is
+    /// no snapshot.
+    pub(crate) fn damage_snapshot(&mut self, rng: &mut ChaCha8Rng) -> Option<(String, usize)> {
+        // A pending `fail-write` would hit the damage instead of the server, so it is cancelled.
+        self.disk.inject_fault(u64::MAX, disk::Fault::Error);
+        let random = usize::try_from(rng.next_u32()).unwrap_or(0);
+        let (file, offset) = Damage::Snapshot.inject(&self.disk, random).ok()??;
+
+        self.excuses.log_is_damaged = true;
+        if let Some(incarnation) = &mut self.incarnation {
+            incarnation.host.damaged_snapshot = Some(file.clone());
+        }
+        Some((file, offset))
     }
 
     /// Truncates the log before one of its last entries. This is the effect of a host bug that mistakes a corrupt entry

@@ -7,17 +7,18 @@ mod datagrams;
 mod faults;
 mod network;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use raftlab_core::{Config, NodeId, Span, Time};
+use raftlab_core::{Config, LogId, NodeId, Span, Time};
 use raftlab_node::event::{Event, EventKind};
 use raftlab_node::node::Request;
 use raftlab_node::queue::Queue;
 use raftlab_node::status::Status;
+use raftlab_node::wal::snapshot_name;
 use raftlab_node::wire::Received;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
@@ -33,6 +34,7 @@ use crate::host_bugs::{HostBugs, NoBugs};
 use crate::incarnation::{Incarnation, Input, Outgoing};
 use crate::physics::Durations;
 use crate::server::{JoinMode, Server, Spec, address_of};
+use crate::violation::Violation;
 use crate::watch::SimulationObserver;
 
 /// A function that changes a core's configuration before the server starts, for example to disable a rule.
@@ -53,6 +55,11 @@ pub struct Simulation {
     wires: BTreeMap<(NodeId, NodeId), Wire>,
     clients: Clients,
     notes: Vec<Event>,
+    violations: Vec<Violation>,
+    /// Number of requests that servers have handled, by the name of their operation.
+    operations: BTreeMap<&'static str, u64>,
+    /// Names of the snapshot files that a fault has damaged, on any server.
+    damaged_snapshots: BTreeSet<String>,
     watch: Box<dyn SimulationObserver>,
     fingerprint: DefaultHasher,
     events: u64,
@@ -96,8 +103,11 @@ impl Simulation {
             rng: ChaCha8Rng::seed_from_u64(seed),
             servers: BTreeMap::new(),
             wires: BTreeMap::new(),
-            clients: Clients::default(),
+            clients: Clients::new(spec.sessions_max),
             notes: Vec::new(),
+            violations: Vec::new(),
+            operations: BTreeMap::new(),
+            damaged_snapshots: BTreeSet::new(),
             watch,
             fingerprint: DefaultHasher::new(),
             events: 0,
@@ -179,6 +189,17 @@ impl Simulation {
     /// Returns what has happened at the servers since the last call. Their times are virtual.
     pub fn take_events(&mut self) -> Vec<Event> {
         std::mem::take(&mut self.notes)
+    }
+
+    /// Returns what servers have done wrong since the last call, in order.
+    pub fn take_violations(&mut self) -> Vec<Violation> {
+        std::mem::take(&mut self.violations)
+    }
+
+    /// Returns how many requests the servers have handled, by their names in the HTTP API, such as `put`, `get stale`,
+    /// `demote` or `snapshot`.
+    pub fn operations(&self) -> &BTreeMap<&'static str, u64> {
+        &self.operations
     }
 
     /// Adds a server that is not running yet. Clients know it from now on.
@@ -324,6 +345,8 @@ impl Simulation {
                 }
             }
             Scheduled::Result { client, attempt, result } => {
+                self.violations
+                    .extend(self.clients.check(client, attempt, &result).err().map(Violation::Reply));
                 let next = self.clients.end_attempt(client, attempt, &result, self.now, &mut self.rng);
                 return self.take_step(client, next);
             }
@@ -399,7 +422,26 @@ impl Simulation {
     }
 
     fn carry_out(&mut self, id: NodeId, out: Outgoing) {
-        let Outgoing { messages, greetings, replies, deferred, disk, events, ended } = out;
+        let Outgoing {
+            messages,
+            greetings,
+            replies,
+            deferred,
+            disk,
+            events,
+            ended,
+            operations,
+            rejected_snapshot,
+            violations,
+        } = out;
+        for operation in operations {
+            *self.operations.entry(operation).or_default() += 1;
+        }
+        self.violations.extend(violations);
+        if let Some(last) = rejected_snapshot {
+            self.check_rejected_snapshot(id, last);
+        }
+
         let Some(incarnation) = self.servers.get(&id).map(|server| server.incarnations) else { return };
         for (to, message) in messages {
             self.send(id, to, &message);
@@ -426,6 +468,15 @@ impl Simulation {
             self.note(id, EventKind::Ended { error: error.to_string() });
             self.servers.entry(id).and_modify(|server| server.note_end(&error));
             self.kill(id);
+        }
+    }
+
+    /// Checks that a fault explains why a server has received a damaged snapshot.
+    fn check_rejected_snapshot(&mut self, server: NodeId, last: LogId) {
+        if !self.damaged_snapshots.contains(&snapshot_name(last)) {
+            let message =
+                format!("{server} received a damaged snapshot up to {last}, but no fault has damaged it");
+            self.violations.push(Violation::Snapshot(message));
         }
     }
 

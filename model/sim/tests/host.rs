@@ -2,9 +2,12 @@
 
 use raftlab_core::{Config, DiskIo, Durable, Input, NodeId, Span, Term, Time, Timer, Timing, Voters, Write};
 use raftlab_node::disk::MemoryDisk;
+use raftlab_node::kv::SESSIONS_MAX;
+use raftlab_node::node::NodeLimits;
 use raftlab_node::node::{NodeInput, Settings};
 use raftlab_node::wal::{Identity, Wal};
 use raftlab_sim::Host;
+use raftlab_sim::host::HostSettings;
 
 const N1: NodeId = NodeId(1);
 const SEGMENT_BYTES: u64 = 4096;
@@ -18,7 +21,8 @@ fn identity() -> Identity {
 fn start(disk: MemoryDisk) -> Host {
     let config = Config::new(N1, Voters::new([1, 2, 3].map(NodeId))).unwrap();
     let timing = Timing::new(Span(1), Span(10)).unwrap();
-    let settings = Settings { timing, seed: 1, disk_io: DiskIo::Parallel, compaction: None };
+    let node = Settings { timing, seed: 1, disk_io: DiskIo::Parallel, compaction: None };
+    let settings = HostSettings { node, limits: NodeLimits::default(), sessions_max: SESSIONS_MAX };
     Host::start(disk, (identity(), SEGMENT_BYTES), 1, config, settings, Time(0), || None).unwrap()
 }
 

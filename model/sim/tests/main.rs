@@ -7,3 +7,4 @@ mod host_bugs;
 mod physics;
 mod simulation;
 mod support;
+mod tickets;

@@ -235,7 +235,7 @@ impl Events {
             let involved = violated.pair.map_or(vec![id], Vec::from);
             last.violation.get_or_insert(Violation {
                 property: violated.property.to_string(),
-                text: readable(violated.why.clone()),
+                text: super::brief(&violated.why),
                 servers: involved.iter().map(ToString::to_string).collect(),
             });
             last.mark = Some(Mark::Violation);

@@ -105,7 +105,7 @@ impl CheckedProperty {
             (Some(true), _) => format!("evaluated {} times", self.times),
             // This name alone does not say which rule is broken.
             (Some(false), _) if self.property.name == STEP_RULES => {
-                self.violation.clone().unwrap_or_default()
+                self.violation.as_deref().map(super::brief).unwrap_or_default()
             }
             (Some(false), _) => "violated".into(),
             (None, When::Never(why)) => why.into(),

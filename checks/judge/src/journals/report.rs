@@ -1,18 +1,15 @@
 //! The result of a replay.
 
 use std::fmt;
-use std::fmt::Write as _;
 
 use raftlab_viewer::Verdict;
 
+use super::brief::brief;
 use super::events::Events;
 use super::figures::Figures;
 use super::properties::CheckedProperty;
 use super::read::Position;
 use crate::history::LoggedWrite;
-
-/// Length at which the text of a finding is cut, in bytes. Findings may quote whole logs.
-const MESSAGE_BYTES_MAX: usize = 1500;
 
 /// The result of a replay.
 #[derive(Debug)]
@@ -59,8 +56,10 @@ pub struct ReplayFinding {
     pub position: Option<Position>,
     /// Violated property, if there is one.
     pub property: Option<&'static str>,
-    /// Explanation.
+    /// What is wrong, in one [brief] sentence.
     pub message: String,
+    /// What the server was doing, such as "on start", if that is known.
+    pub event: Option<String>,
 }
 
 /// The severity of a finding, from the lowest to the highest.
@@ -102,14 +101,24 @@ impl FindingKind {
 }
 
 impl ReplayFinding {
-    pub(super) fn new(kind: FindingKind, position: Option<Position>, mut message: String) -> ReplayFinding {
-        let len = message.len();
-        if len > MESSAGE_BYTES_MAX {
-            let end = (0..=MESSAGE_BYTES_MAX).rfind(|at| message.is_char_boundary(*at)).unwrap_or(0);
-            message.truncate(end);
-            let _ = write!(message, "… and {} bytes more", len - end);
-        }
-        ReplayFinding { kind, position, property: None, message }
+    pub(super) fn new(
+        kind: FindingKind,
+        position: Option<Position>,
+        message: impl AsRef<str>,
+    ) -> ReplayFinding {
+        ReplayFinding { kind, position, property: None, message: brief(message.as_ref()), event: None }
+    }
+
+    /// Adds what the server was doing.
+    pub(super) fn during(self, event: &str) -> ReplayFinding {
+        ReplayFinding { event: Some(brief(event)), ..self }
+    }
+
+    /// Returns where the finding is in the journals, and what the server was doing there. `None` if it has no position.
+    pub fn place(&self) -> Option<String> {
+        let Position { id, incarnation, step } = self.position?;
+        let event = self.event.as_ref().map_or(String::new(), |event| format!(", {event}"));
+        Some(format!("{id}, incarnation {incarnation}, step {step}{event}"))
     }
 }
 
@@ -131,7 +140,9 @@ impl fmt::Display for ReplayFinding {
         if let Some(Position { id, incarnation, step }) = self.position {
             write!(f, ": {id}, incarnation {incarnation}, step {step}")?;
         }
-        write!(f, ": {}", self.message)
+        write!(f, ": {}", self.message)?;
+        // The event comes last, because a message with many entries is long.
+        self.event.as_ref().map_or(Ok(()), |event| write!(f, " ({event})"))
     }
 }
 

@@ -71,7 +71,11 @@ impl Position {
 impl Run {
     /// Creates a run before its first step.
     pub fn new(options: &Options) -> Run {
-        Run { options: options.clone(), writes: Writes::new(options.keys.clone()), ..Run::default() }
+        Run {
+            options: options.clone(),
+            writes: Writes::new(options.keys.clone(), options.empty_store()),
+            ..Run::default()
+        }
     }
 
     /// Replays all journals.
@@ -197,8 +201,8 @@ impl Run {
                 events.violate(at.id, &violated, &self.servers);
             }
             let Violated { property, why, .. } = violated;
-            let finding = at.finding(FindingKind::Violated, format!("{}: {why}", event()));
-            self.findings.push(ReplayFinding { property: Some(property), ..finding });
+            let finding = at.finding(FindingKind::Violated, why);
+            self.findings.push(ReplayFinding { property: Some(property), ..finding.during(&event()) });
         }
     }
 
@@ -347,9 +351,9 @@ impl Run {
         start: &CoreStart,
     ) -> Result<StepResult, Divergence> {
         if let Some(server) = self.servers.get_mut(&id) {
-            return server.restart(config, start);
+            return server.restart(config, start, self.options.empty_store());
         }
-        let (server, result) = Server::start(&config, start)?;
+        let (server, result) = Server::start(&config, start, self.options.empty_store())?;
         self.servers.insert(id, server);
         Ok(result)
     }
@@ -439,12 +443,13 @@ impl Run {
         divergence: &Divergence,
     ) -> ReplayFinding {
         let Divergence { why, core_panicked } = divergence;
-        let message = format!("on {:?}: {why}", taken.input);
+        let event = format!("on {:?}", taken.input);
+        let finding = |kind| at.finding(kind, why.clone()).during(&event);
         if matches!(recorded, RecordedOutcome::Panic) && *core_panicked {
             self.checks.record(When::Replay, &Err(why.clone()));
             let property = self.checks.new_violations().first().map(|violated| violated.property);
-            return ReplayFinding { property, ..at.finding(FindingKind::Violated, message) };
+            return ReplayFinding { property, ..finding(FindingKind::Violated) };
         }
-        at.finding(FindingKind::Diverged, message)
+        finding(FindingKind::Diverged)
     }
 }

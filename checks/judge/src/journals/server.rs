@@ -13,6 +13,7 @@ use raftlab_core::{
 };
 use raftlab_model::{self as model, AppliedHistory, ConfigScan, CoreStep, Ghosts, Observed, panic_message};
 use raftlab_node::journal::{CoreStart, Step, StepDigest};
+use raftlab_node::kv::Store;
 
 use super::properties::PropertyChecks;
 use super::state_machine::StateMachine;
@@ -89,12 +90,16 @@ impl<S: Into<String>> From<S> for Divergence {
 }
 
 impl Server {
-    /// Starts the first incarnation of a server.
+    /// Starts the first incarnation of a server, with an empty `store`.
     ///
     /// # Errors
     ///
     /// Fails if its core does not do what was recorded.
-    pub fn start(config: &Arc<Config>, start: &CoreStart) -> Result<(Server, StepResult), Divergence> {
+    pub fn start(
+        config: &Arc<Config>,
+        start: &CoreStart,
+        store: Store,
+    ) -> Result<(Server, StepResult), Divergence> {
         let (driver, result) = recover(config, start)?;
         let mut server = Server {
             before: driver.raft().clone(),
@@ -104,8 +109,8 @@ impl Server {
             applied: Index(0),
             highest_applied: Index(0),
             ghosts: Ghosts::default(),
-            state_machine: StateMachine::default(),
             config_scan: ConfigScan::default(),
+            state_machine: StateMachine::new(store),
             produced: None,
         };
         server.note_step();
@@ -118,11 +123,16 @@ impl Server {
     /// # Errors
     ///
     /// Fails if its core does not do what was recorded.
-    pub fn restart(&mut self, config: Arc<Config>, start: &CoreStart) -> Result<StepResult, Divergence> {
+    pub fn restart(
+        &mut self,
+        config: Arc<Config>,
+        start: &CoreStart,
+        store: Store,
+    ) -> Result<StepResult, Divergence> {
         let (driver, result) = recover(&config, start)?;
         (self.before, _) = Raft::recover(config, self.disk.clone());
         (self.driver, self.disk) = (driver, start.durable.clone());
-        (self.writing, self.applied, self.state_machine) = (None, Index(0), StateMachine::default());
+        (self.writing, self.applied, self.state_machine) = (None, Index(0), StateMachine::new(store));
         self.note_step();
         Ok(result)
     }

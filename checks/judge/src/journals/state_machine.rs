@@ -52,13 +52,12 @@ impl TakenSnapshots {
     }
 }
 
-impl Default for StateMachine {
-    fn default() -> StateMachine {
-        StateMachine { store: Some(Store::default()), pending: VecDeque::new(), digest: Digest::default() }
-    }
-}
-
 impl StateMachine {
+    /// Creates a state machine that starts from an empty `store`.
+    pub fn new(store: Store) -> StateMachine {
+        StateMachine { store: Some(store), pending: VecDeque::new(), digest: Digest::default() }
+    }
+
     /// Queues an entry that the server's state machine applied.
     pub fn enqueue(&mut self, entry: &Entry) {
         self.digest = self.digest.with(entry);

@@ -19,9 +19,9 @@ pub struct Writes {
 }
 
 impl Writes {
-    /// Creates an empty list for these keys.
-    pub fn new(keys: BTreeSet<String>) -> Writes {
-        Writes { keys, ..Writes::default() }
+    /// Creates an empty list for these keys. `store` is the servers' initial store.
+    pub fn new(keys: BTreeSet<String>, store: Store) -> Writes {
+        Writes { keys, store, ..Writes::default() }
     }
 
     /// Applies the next entry, which a server first applied at `at_us`. No read that ended before can have seen it, and

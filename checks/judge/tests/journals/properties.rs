@@ -9,6 +9,7 @@ use raftlab_judge::journals::properties::{CheckedProperty, MOMENTS, PropertyChec
 use raftlab_judge::journals::server::Server;
 use raftlab_model::{AppliedHistory, Check, Property};
 use raftlab_node::journal::{CoreConfig, CoreStart, StepDigest};
+use raftlab_node::kv::Store;
 
 use crate::wording::wording;
 
@@ -30,7 +31,7 @@ fn single_server() -> Server {
         durable: Durable::default(),
         outcome,
     };
-    Server::start(&config.into(), &start).unwrap().0
+    Server::start(&config.into(), &start, Store::default()).unwrap().0
 }
 
 /// No rule makes a leader do this if it is disabled, so the test truncates the log itself.

@@ -140,14 +140,15 @@ fn a_changed_outcome_is_reported_with_its_step_and_part() {
     let path = dir.join("n2-1.journal");
     let original = Forged::read(&path);
     let (record, step) = original.steps().swap_remove(1);
-    let at = format!("n2, incarnation 1, step 2: on {:?}", step.input);
+    let event = format!("(on {:?})", step.input);
     for part in Part::ALL {
         let mut forged = Forged::read(&path);
         forged.edit_step(record, |_, outcome| outcome.parts[part as usize] ^= 1);
         forged.write(&path);
         let report = cluster.validate(None);
         assert_finding(&report, DIVERGED, &format!("the {} differ: the core produced", part.name()));
-        assert_finding(&report, DIVERGED, &at);
+        assert_finding(&report, DIVERGED, "n2, incarnation 1, step 2: ");
+        assert_finding(&report, DIVERGED, &event);
         original.write(&path);
     }
     let mut forged = Forged::read(&path);
@@ -313,7 +314,7 @@ fn a_forgotten_term_is_found() {
     assert_finding(
         &report,
         VIOLATED,
-        "VIOLATED term monotone: n3, incarnation 2, step 0: on start: n3 changes its term from 1 to 0",
+        "VIOLATED term monotone: n3, incarnation 2, step 0: n3 changes its term from 1 to 0",
     );
 }
 
@@ -339,7 +340,7 @@ fn losing_committed_entries_on_a_majority_is_found() {
     assert_finding(
         &cluster.end(),
         VIOLATED,
-        "VIOLATED committed on a quorum: n3, incarnation 2, step 0: on start: n1 considers 1@1 committed",
+        "VIOLATED committed on a quorum: n3, incarnation 2, step 0: n1 considers 1@1 committed",
     );
 }
 

@@ -48,11 +48,7 @@ fn a_second_vote_in_a_term_is_found() {
     cluster.deliver(3, 2);
     assert!(cluster.is_leader(2));
     let report = cluster.end();
-    assert_finding(
-        &report,
-        DIVERGED,
-        "DIVERGED: n3, incarnation 1, step 3: on Receive { from: n2, message: @1 RequestVote last=0@0 }",
-    );
+    assert_finding(&report, DIVERGED, "DIVERGED: n3, incarnation 1, step 3: the ");
     assert_finding(&report, DIVERGED, "the writes differ: the core produced []");
     let report = cluster.validate(Some(rule));
     assert_finding(&report, VIOLATED, "VIOLATED Election Safety");
@@ -160,8 +156,7 @@ fn a_wrong_acknowledgement_is_found() {
     cluster.deliver_all(4, 2);
     assert_eq!(grade(&cluster.end()), DIVERGED);
     let report = cluster.validate(Some(rule));
-    let expected =
-        "on Receive { from: n2, message: @3 AppendReply accepted to 3 }: n4 has matchIndex 3 for n2";
+    let expected = "step 15: n4 has matchIndex 3 for n2";
     assert_finding(&report, VIOLATED, expected);
     assert_finding(&report, VIOLATED, "VIOLATED Log Matching");
 }

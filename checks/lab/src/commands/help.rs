@@ -36,11 +36,10 @@ Exit codes:
 For your shell: `raftlab completions bash`, `raftlab man`.";
 
 /// Words that people try, and the command that does what they mean.
-const HINTS: [(&[&str], &str); 11] = [
-    (&["cas", "del", "endpoint", "member", "snapshot", "wal", "watch"], "client WORD"),
+const HINTS: [(&[&str], &str); 10] = [
+    (&["del", "endpoint", "member", "snapshot", "wal", "watch"], "client WORD"),
     (&["explore", "replay", "weaken"], "check WORD"),
     (&["members"], "client member list"),
-    (&["delete"], "client del KEY"),
     (&["list", "ls", "scenarios"], "run"),
     (&["chaos", "fault", "inject"], "do --help"),
     (&["shrink"], "remove SERVER"),

@@ -3,13 +3,13 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use raftlab_cli::console::{Console, fit};
+use raftlab_cli::console::{Console, fit, wrap_words};
 use raftlab_judge::journals::{self, IncarnationId, Journals, Options};
 use raftlab_live::directory::{self, PAGE};
 use raftlab_node::journal;
 use raftlab_units::Failure;
 
-use super::start::print_verdict;
+use super::start::{is_good, print_verdict};
 
 /// Arguments of `raftlab report`.
 #[derive(Clone, Debug, Args)]
@@ -35,6 +35,10 @@ pub fn report(ReportArgs { dir, killed }: ReportArgs, console: &Console) -> Resu
     }
     let report = directory::judge(&dir)?;
     directory::save_report(&dir, &report)?;
+    if !is_good(&report) {
+        // The text is long, and what is wrong must not hide at its end.
+        console.print(&format!("✗ {}\n\n", wrap_words(&report.verdict.headline, 2)));
+    }
     console.print(&fit(&format!("{}\nreport  {}\n", report.text(), dir.join(PAGE).display())));
     Ok(print_verdict(report.verdict.verdict, &report.verdict.summary(), console))
 }

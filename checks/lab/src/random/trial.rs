@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use raftlab_judge::journals::{self, Options};
+use raftlab_judge::journals::{self, Options, brief};
 use raftlab_runner::record::{Samples, ServerFailure};
 use raftlab_runner::report::{Check, CheckResult, Replay, replay};
 use raftlab_runner::{Journals, Record, Report, Run, Setup, Verdict, simulate};
@@ -17,8 +17,10 @@ const TRIES: usize = 300;
 pub struct Problem {
     /// Name of the violated property, or of the check that failed.
     pub property: String,
-    /// Description of the problem.
+    /// What is wrong, in one sentence.
     pub message: String,
+    /// Further details, such as the place in the journals.
+    pub details: Option<String>,
     /// `VIOLATED`, unless the run could not be judged.
     pub verdict: Verdict,
 }
@@ -34,6 +36,8 @@ pub struct Trial {
     pub operations: u64,
     /// Number of faults that took effect, by kind.
     pub faults: BTreeMap<String, u64>,
+    /// Number of requests that servers handled, by their names in the API.
+    pub requests: BTreeMap<&'static str, u64>,
     /// Properties whose lines were played.
     pub properties: BTreeSet<&'static str>,
 }
@@ -42,12 +46,13 @@ impl Trial {
     /// Plays a plan, and judges the run. If `is_repeated`, a second run must have the same record.
     pub fn of(plan: &Plan, is_repeated: bool) -> Trial {
         let setup = Setup { samples: Samples::None, ..Setup::new(plan.scenario()) };
-        let Run { record, journals, fired: mut faults, .. } = match simulate(setup.clone()) {
-            Ok(run) => run,
-            Err(failure) => {
-                return Trial { problem: Some(violation(LIVENESS, failure.message)), ..Trial::default() };
-            }
-        };
+        let Run { record, journals, fired: mut faults, operations: requests, .. } =
+            match simulate(setup.clone()) {
+                Ok(run) => run,
+                Err(failure) => {
+                    return Trial { problem: Some(violation(LIVENESS, failure.message)), ..Trial::default() };
+                }
+            };
         let ends = record.changes.iter().filter(|change| change.failure() == Some(ServerFailure::Ended));
         faults.insert("exit".into(), ends.count() as u64);
         let is_same = !is_repeated || simulate(setup).is_ok_and(|again| again.record == record);
@@ -56,12 +61,12 @@ impl Trial {
         played.truncate(record.steps.len() + usize::from(record.stopped.is_some()));
         let (passed_us, operations) = (record.end_us, record.history.len() as u64);
         let problem = problem(record, &journals, played.last().unwrap_or(&LIVENESS)).or(differs);
-        Trial { problem, passed_us, operations, faults, properties: played.into_iter().collect() }
+        Trial { problem, passed_us, operations, faults, requests, properties: played.into_iter().collect() }
     }
 }
 
 fn violation(property: &str, message: impl Into<String>) -> Problem {
-    Problem { property: property.into(), message: message.into(), verdict: Verdict::Violated }
+    Problem { property: property.into(), message: message.into(), details: None, verdict: Verdict::Violated }
 }
 
 /// Returns the first check of the verdict that fails. `expected` is the property that the last step played belongs to.
@@ -71,10 +76,12 @@ fn problem(record: Record, journals: &Journals, expected: &str) -> Option<Proble
     let replayed = journals::judge(inputs, &Options { is_verdict_only: true, ..replay::options(&record) });
     // The first violation is the cause of the others.
     if let Some(finding) = replayed.findings.first() {
-        let problem = violation(finding.property.unwrap_or("replay"), finding.to_string());
-        return Some(Problem { verdict: replayed.verdict, ..problem });
+        let problem = violation(finding.property.unwrap_or("replay"), &finding.message);
+        let details = finding.place().map(|place| format!("in the journal of {place}"));
+        return Some(Problem { verdict: replayed.verdict, details, ..problem });
     }
     let history = replay::history(&record, None);
+    let contradiction = history.evidence.as_ref().map(|evidence| brief(&evidence.why));
     let report = Report::of(record, Some(Replay::of(replayed)), Some(history));
     let mut checks = report.verdict.checks.into_iter();
     let CheckResult { check, verdict, message } =
@@ -83,7 +90,10 @@ fn problem(record: Record, journals: &Journals, expected: &str) -> Option<Proble
         Check::Scenario => violation(expected, message),
         Check::Panics => violation("no panic", message),
         Check::Processes => violation("a server fails only because of a fault", message),
-        check => Problem { property: check.to_string(), message, verdict },
+        Check::Linearizability => {
+            Problem { property: check.to_string(), message, details: contradiction, verdict }
+        }
+        check => Problem { property: check.to_string(), message, details: None, verdict },
     })
 }
 
@@ -98,7 +108,12 @@ pub fn shrink(mut plan: Plan, mut problem: Problem) -> (Plan, Problem) {
         same.map(|same| (*plan, problem) = (smaller, same)).is_some()
     };
     for _ in 0..2 {
-        for smaller in [|plan| Plan { check: None, ..plan }, |plan| Plan { loss: None, ..plan }] {
+        let simplifications = [
+            |plan| Plan { check: None, ..plan },
+            |plan| Plan { loss: None, ..plan },
+            |plan| Plan { requests: Vec::new(), ..plan },
+        ];
+        for smaller in simplifications {
             let smaller = smaller(plan.clone());
             accept(&mut plan, smaller);
         }

@@ -104,7 +104,9 @@ fn response((outcome, reason): Answer, key: &str) -> Result<Reply, Failure> {
         Outcome::Read(value) => {
             Ok(Reply::Response(value.unwrap_or_else(|| format!("key `{key}` does not exist"))))
         }
-        Outcome::Done | Outcome::Swapped | Outcome::Unequal(_) => Ok(Reply::Response("OK".into())),
+        Outcome::Unequal(Some(value)) => Ok(Reply::Response(format!("not swapped: the value is {value}"))),
+        Outcome::Unequal(None) => Ok(Reply::Response(format!("not swapped: key `{key}` does not exist"))),
+        Outcome::Done | Outcome::Swapped => Ok(Reply::Response("OK".into())),
         Outcome::Failed => {
             Err(unreachable(format!("the request had no effect: {}", reason.unwrap_or_default())))
         }
@@ -116,7 +118,9 @@ fn response((outcome, reason): Answer, key: &str) -> Result<Reply, Failure> {
 fn targets(command: &mut Command) -> Vec<&mut Target> {
     match command {
         Command::Fault(fault) => fault.targets_mut(),
-        Command::Member(Member::Remove(target) | Member::MoveLeader(target)) => vec![target],
+        Command::Member(Member::Demote(target) | Member::Remove(target) | Member::MoveLeader(target)) => {
+            vec![target]
+        }
         _ => Vec::new(),
     }
 }

@@ -4,15 +4,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use raftlab_client::client::{Options, RequestError};
+use raftlab_client::client::{Options, Reason, RequestError};
 use raftlab_client::load::{self, Limits, Running, Target};
 use raftlab_core::NodeId;
+use raftlab_node::api::Code;
 use raftlab_units::Failure;
 
 use super::Processes;
 use super::system::System;
 use raftlab_judge::history::{Action, Operation, Outcome};
 use raftlab_runner::backend::{Answer, Request};
+use raftlab_runner::record::Fact;
 use raftlab_runner::recording::{REQUEST_TIMEOUT, Tally};
 use raftlab_scenario::Load;
 
@@ -21,6 +23,29 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(700);
 
 /// Timeout of a membership change.
 pub const CHANGE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// A client of a load, whose errors are [checked](check_reply).
+struct CheckedClient<S: System> {
+    client: S::Client,
+    processes: Processes<S>,
+}
+
+impl<S: System> Target for CheckedClient<S> {
+    async fn operate(&mut self, key: &str, action: &Action) -> Result<Outcome, RequestError> {
+        let result = self.client.operate(key, action).await;
+        result.inspect_err(|error| check_reply(&self.processes, error))
+    }
+}
+
+/// Records a violation if a request ended with a response that raftlab's server cannot give to a correct client.
+fn check_reply<S: System>(processes: &Processes<S>, error: &RequestError) {
+    let reason = error.reason();
+    let is_impossible = matches!(reason, Reason::InvalidResponse { .. })
+        || matches!(reason.code(), Some(Code::Malformed | Code::Discarded | Code::NotFound));
+    if is_impossible && !processes.is_foreign() {
+        processes.run.add_first(Fact::ImpossibleReply(format!("a valid request failed: {reason}")));
+    }
+}
 
 /// Returns the options of clients.
 pub fn options(in_session: bool, seed: u64) -> Options {
@@ -50,7 +75,7 @@ pub fn client<S: System>(
 pub fn submit<S: System>(processes: &Processes<S>, name: &str, request: Request) -> Result<(), Failure> {
     let to = match &request {
         Request::Operation { to, .. } => *to,
-        Request::Change(_) => None,
+        Request::Backup | Request::Change(_) => None,
     };
     let is_write = !matches!(request, Request::Operation { action: Action::Get, .. });
     // A request to one server is not repeated: it may have been executed.
@@ -59,7 +84,14 @@ pub fn submit<S: System>(processes: &Processes<S>, name: &str, request: Request)
     let processes = processes.clone();
     tokio::spawn(async move {
         let answer = match &request {
-            Request::Operation { key, action, .. } => load::outcome(client.operate(key, action).await),
+            Request::Operation { key, action, consistency, .. } => {
+                let result = match action {
+                    Action::Get => S::get(&mut client, key, *consistency).await,
+                    write => client.operate(key, write).await,
+                };
+                load::outcome(result.inspect_err(|error| check_reply(&processes, error)))
+            }
+            Request::Backup => S::backup(&mut client).await,
             Request::Change(proposal) => S::change(&processes, *proposal).await,
         };
         processes.run.end_request(number, processes.run.now(), answer);
@@ -72,7 +104,10 @@ pub fn start<S: System>(processes: &Processes<S>, load: &Load) -> Result<(), Fai
     processes.stops_clients.send_replace(false);
     let (run, tally) = (Arc::clone(&processes.run), Arc::<Mutex<Tally>>::default());
     let plan = run.plan(load);
-    let connect = |id| S::client(&processes.endpoints(), options(true, plan.seed.wrapping_add(id)));
+    let connect = |id| {
+        let client = S::client(&processes.endpoints(), options(true, plan.seed.wrapping_add(id)));
+        client.map(|client| CheckedClient { client, processes: processes.clone() })
+    };
     let counted = Arc::clone(&tally);
     let record = move |operation: &Operation| {
         counted.lock().count(operation);

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use fs_err as fs;
 use raftlab_node::disk::{Directory, LOCK, PROFILE};
+use raftlab_node::wal::Damage;
 use raftlab_units::Failure;
 
 use raftlab_scenario::DataFault;
@@ -43,7 +44,7 @@ pub fn heal(log: &Path) -> Result<(), Failure> {
     }
 }
 
-/// Damages, copies or replaces the data of a stopped server. Returns the place of the damage, if it has one.
+/// Damages, copies or replaces the data of a server. Returns the place of the damage, if it has one.
 ///
 /// # Errors
 ///
@@ -54,10 +55,15 @@ pub fn inject(fault: DataFault, data_dir: &Path, log: &Path) -> Result<Option<St
     match fault {
         DataFault::Rot(damage) => {
             let random = usize::try_from(RandomState::new().build_hasher().finish()).unwrap_or(0);
-            let place =
-                Directory::open_to_read(log).and_then(|log| damage.inject(&log, random)).map_err(failed)?;
+            let files = if fault.needs_stopped_server() {
+                Directory::open_to_read(log)
+            } else {
+                Directory::open_unlocked(log)
+            };
+            let place = files.and_then(|log| damage.inject(&log, random)).map_err(failed)?;
+            let missing = if damage == Damage::Snapshot { "snapshot" } else { "log" };
             let (file, at) =
-                place.ok_or_else(|| Failure::data(format!("{} has no log yet", log.display())))?;
+                place.ok_or_else(|| Failure::data(format!("{} has no {missing} yet", log.display())))?;
             return Ok(Some(format!("{file}, byte {at}")));
         }
         DataFault::Wipe => empty(log).and_then(|()| empty(data_dir)),

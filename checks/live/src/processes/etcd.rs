@@ -44,6 +44,9 @@ use raftlab_runner::record::Fact;
 use raftlab_runner::record::disk_log::Logs;
 use raftlab_scenario::{Expected, Proposal, Scenario};
 
+/// Reason why `demote` fails.
+const NO_DEMOTION: &str = "etcd cannot make a voter a learner";
+
 /// Time in which a server notices that the others have stopped.
 const NOTICES_WITHIN: Duration = Duration::from_millis(300);
 
@@ -153,7 +156,12 @@ impl System for Etcd {
     }
 
     fn why_unsupported(scenario: &Scenario, _: &[String]) -> Option<String> {
-        nemesis::why_unsupported(scenario, "etcd")
+        use raftlab_scenario::{Command, Member};
+        let demotion =
+            scenario.steps.iter().find(|step| matches!(step.command, Command::Member(Member::Demote(_))));
+        let demotion =
+            demotion.map(|step| format!("`{}` is not applicable, because {NO_DEMOTION}", step.command));
+        nemesis::why_unsupported(scenario, "etcd").or(demotion)
     }
 
     fn version(&self) -> Option<String> {
@@ -326,6 +334,9 @@ impl System for Etcd {
     }
 
     async fn change(processes: &Processes<Etcd>, proposal: Proposal) -> Answer {
+        if matches!(proposal, Proposal::Demote(_)) {
+            return (Outcome::Failed, Some(NO_DEMOTION.into()));
+        }
         let options = Options { timeout: CHANGE_TIMEOUT, ..options(false, 0) };
         let mut client = match Etcd::client(&processes.endpoints(), options) {
             Ok(client) => client,
@@ -437,8 +448,11 @@ async fn change(
     client: &mut EtcdClient,
     proposal: Proposal,
 ) -> Result<(), RequestError> {
-    let (Proposal::Add(name) | Proposal::Promote(name) | Proposal::Remove(name) | Proposal::MoveLeader(name)) =
-        proposal;
+    let (Proposal::Add(name)
+    | Proposal::Promote(name)
+    | Proposal::Demote(name)
+    | Proposal::Remove(name)
+    | Proposal::MoveLeader(name)) = proposal;
     let servers = processes.servers().clone();
     let peer = servers.get(&name).map(|server| url(server.peer));
     let list = match proposal {
@@ -452,6 +466,7 @@ async fn change(
     let (path, body) = match proposal {
         Proposal::Add(_) => ("/v3/cluster/member/add", json!({"peerURLs": [peer], "isLearner": true})),
         Proposal::Promote(_) => ("/v3/cluster/member/promote", json!({"ID": id})),
+        Proposal::Demote(_) => unreachable!("`Etcd::change` refuses a demotion"),
         Proposal::Remove(_) => ("/v3/cluster/member/remove", json!({"ID": id})),
         Proposal::MoveLeader(_) => ("/v3/maintenance/transfer-leadership", json!({"targetID": id})),
     };

@@ -9,8 +9,10 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use raftlab_core::NodeId;
+use raftlab_node::api::Consistency;
 use raftlab_node::chaos::{Delivery, Direction, DiskFault, Fault as Counter, FaultCounters, Links};
 use raftlab_node::wal::Damage;
+use raftlab_scenario::Operate;
 use raftlab_units::Failure;
 use raftlab_units::micros;
 use rustix::process::Signal;
@@ -99,10 +101,17 @@ pub fn why_unsupported(scenario: &Scenario, system: &str) -> Option<String> {
             Some(format!("`{fault}` is not applicable to {system}, because {}", why_impossible(fault)?))
         }
         Command::Expect(expect)
-            if matches!(expect.what, Expected::Silent(_) | Expected::FewSnapshots(..)) =>
+            if matches!(
+                expect.what,
+                Expected::Silent(_) | Expected::FewSnapshots(..) | Expected::MembersIdle
+            ) =>
         {
             Some(format!("`{expect}` is not applicable to {system}, because its status has no such count"))
         }
+        command @ (Command::Backup { .. }
+        | Command::Operate(Operate {
+            consistency: Consistency::Lease | Consistency::Stale, ..
+        })) => Some(format!("`{command}` is not applicable to {system}, because it needs raftlab's own API")),
         _ => None,
     })
 }

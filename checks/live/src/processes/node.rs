@@ -9,11 +9,13 @@ use std::time::{Duration, Instant};
 
 use fs_err as fs;
 use parking_lot::Mutex;
+use raftlab_client::client::RequestError;
 use raftlab_client::client::{Client, Options, Reason};
 use raftlab_core::NodeId;
 use raftlab_judge::history::Outcome;
 use raftlab_node::api::{Consistency, MemberRequest};
 use raftlab_node::chaos::ChaosRequest;
+use raftlab_node::kv::Store;
 use raftlab_node::peers::{Address, Peers};
 use raftlab_node::wal::segment_number;
 use raftlab_node::wire::Key;
@@ -140,6 +142,18 @@ impl System for Node {
         read(processes, name, key).await
     }
 
+    async fn get(client: &mut Client, key: &str, consistency: Consistency) -> Result<Outcome, RequestError> {
+        let read = client.get(key, consistency).await.map_err(RequestError::NotDone)?;
+        Ok(Outcome::Read(read.value))
+    }
+
+    async fn backup(client: &mut Client) -> Answer {
+        match download_store(client).await {
+            Ok(()) => (Outcome::Done, None),
+            Err(why) => (Outcome::Failed, Some(why)),
+        }
+    }
+
     async fn change(processes: &Processes<Node>, proposal: Proposal) -> Answer {
         change(processes, proposal).await
     }
@@ -224,6 +238,16 @@ pub async fn read<S: System<Client = Client>>(
     client.get(key, Consistency::Stale).await.ok().map(|read| read.value)
 }
 
+/// Downloads the leader's store, and checks that it can be restored.
+async fn download_store(client: &mut Client) -> Result<(), String> {
+    let mut stream = client.snapshot().await.map_err(|reason| reason.to_string())?;
+    let mut bytes = Vec::new();
+    while let Some(piece) = stream.next().await.map_err(|reason| reason.to_string())? {
+        bytes.extend_from_slice(&piece);
+    }
+    Store::restore(&bytes[..], &Store::default()).map(drop).map_err(|error| error.to_string())
+}
+
 /// Requests a membership change or a transfer of leadership.
 pub async fn change<S: System<Client = Client>>(processes: &Processes<S>, proposal: Proposal) -> Answer {
     let options = Options { in_session: false, timeout: CHANGE_TIMEOUT, ..Options::default() };
@@ -245,6 +269,7 @@ fn member_request<S: System>(processes: &Processes<S>, proposal: Proposal) -> Re
             }
         }
         Proposal::Promote(name) => MemberRequest::Promote { server: name.to_string() },
+        Proposal::Demote(name) => MemberRequest::Demote { server: name.to_string() },
         Proposal::Remove(name) => MemberRequest::Remove { server: name.to_string() },
         Proposal::MoveLeader(name) => MemberRequest::MoveLeader { to: name.to_string() },
     })

@@ -7,10 +7,13 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitStatus;
 
+use raftlab_client::client::RequestError;
 use raftlab_client::client::{Options, Server as Connection};
 use raftlab_client::load::Target;
 use raftlab_core::NodeId;
+use raftlab_node::api::Consistency;
 use raftlab_node::api::StatusDocument;
+use raftlab_node::operation::{Action, Outcome};
 use raftlab_runner::Journals;
 use raftlab_runner::backend::Answer;
 use raftlab_scenario::{Expected, Injection, Proposal, Scenario};
@@ -116,6 +119,24 @@ pub trait System: fmt::Debug + Send + Sync + Sized + 'static {
         name: NodeId,
         key: &str,
     ) -> impl Future<Output = Option<Option<String>>> + Send;
+
+    /// Reads a key with this consistency. Other systems have only linearizable reads here, which satisfy any.
+    ///
+    /// # Errors
+    ///
+    /// If no server returned a value.
+    fn get(
+        client: &mut Self::Client,
+        key: &str,
+        _: Consistency,
+    ) -> impl Future<Output = Result<Outcome, RequestError>> + Send {
+        client.operate(key, &Action::Get)
+    }
+
+    /// Downloads the whole store, and checks it.
+    fn backup(_: &mut Self::Client) -> impl Future<Output = Answer> + Send {
+        async { (Outcome::Failed, Some("the lab knows only raftlab's own snapshots".into())) }
+    }
 
     /// Requests a membership change or a transfer of leadership.
     fn change(processes: &Processes<Self>, proposal: Proposal) -> impl Future<Output = Answer> + Send;

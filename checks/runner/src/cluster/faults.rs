@@ -93,7 +93,7 @@ fn check(cluster: &Cluster, fault: &mut Fault) -> Result<(), Failure> {
             return Err(Failure::data(format!("{from} has no link to itself")));
         }
         Fault::Data(Target::Server(server), data)
-            if *data != DataFault::Copy && cluster.backend.is_up(*server) =>
+            if data.needs_stopped_server() && cluster.backend.is_up(*server) =>
         {
             let message = format!("{server} is running: `stop {server}` before you touch its disk");
             return Err(Failure::data(message));

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use raftlab_node::operation::Action;
 use raftlab_scenario::{Command, Load, Operate};
 use raftlab_units::Failure;
 
@@ -38,6 +37,7 @@ pub async fn carry_out(cluster: &Cluster, command: &Command) -> Result<(), Failu
         Command::Measure(measure) => crate::cluster::measure::measure(cluster, measure).await?,
         Command::Restart { flags } => restart(cluster, flags).await?,
         Command::Operate(operate) => submit(cluster, operate).await?,
+        Command::Backup { name } => cluster.backend.submit(name, Request::Backup)?,
         Command::Up { .. } | Command::Seed(_) | Command::Expect(_) | Command::Violates(_) | Command::Down => {
             return Err(Failure::data(format!("`{command}` is only possible in a scenario")));
         }
@@ -60,13 +60,14 @@ pub fn start_load(cluster: &Cluster, load: &Load, listener: LoadListener) -> Res
 
 /// Starts a request whose outcome an expectation can check later.
 async fn submit(cluster: &Cluster, operate: &Operate) -> Result<(), Failure> {
-    let Operate { name, key, value, to } = operate;
+    let Operate { name, key, action, consistency, to } = operate;
     let to = match to {
         Some(target) => Some(faults::resolve(cluster, *target, faults::LEADS_WITHIN).await?),
         None => None,
     };
-    let action = value.clone().map_or(Action::Get, Action::Put);
-    cluster.backend.submit(name, Request::Operation { key: key.clone(), action, to })
+    let request =
+        Request::Operation { key: key.clone(), action: action.clone(), consistency: *consistency, to };
+    cluster.backend.submit(name, request)
 }
 
 /// Sends a client's request, and waits for its answer.

@@ -112,6 +112,7 @@ pub async fn check(cluster: &Cluster, expect: &Expect) -> Checked {
         let is_decided = if expect.what.is_lasting() { !holds } else { holds };
         if is_decided || is_over {
             let details = match &expect.what {
+                Expected::MembersIdle if !holds => unfinished_work(cluster, &view),
                 _ if !holds => {
                     cluster.run.servers().into_iter().map(|server| describe(server, &view)).collect()
                 }
@@ -166,6 +167,7 @@ async fn is_true(cluster: &Cluster, view: &View, what: &Expected, before: &Befor
                 status.as_ref().is_some_and(|status| is_caught_up(status, leader, before.index()))
             })
         }),
+        Expected::MembersIdle => unfinished_work(cluster, view).is_empty(),
         Expected::Voters(voters) => {
             leader.is_some_and(|leader| voters_of(leader) == *voters && leader.commit >= before.index())
         }
@@ -220,6 +222,24 @@ async fn is_true(cluster: &Cluster, view: &View, what: &Expected, before: &Befor
                 .is_some_and(|since| view.leaders_heard_within(before.until_looked(since)) >= 2)
         }
     }
+}
+
+/// Returns a sentence for each reason why the members are not idle.
+fn unfinished_work(cluster: &Cluster, view: &View) -> Vec<String> {
+    let Some(leader) = view.of_leader() else { return vec!["there is no leader".into()] };
+    let members = view.0.iter().filter(|(server, _)| standing(leader, &server.to_string()).is_some());
+
+    let mut reasons = Vec::new();
+    for (server, status) in members {
+        let Some(status) = status else {
+            reasons.push(format!("{server} does not answer"));
+            continue;
+        };
+        for (work, amount) in cluster.backend.pending_work(*server, status) {
+            reasons.push(format!("{server} still has {work}: {amount}"));
+        }
+    }
+    reasons
 }
 
 /// Returns whether the outcome of a request is the expected one.

@@ -28,6 +28,8 @@ const LAG_MAX: u64 = 1000;
 pub async fn change(cluster: &Cluster, member: &Member) -> Result<(), Failure> {
     match member {
         Member::Add(server) => add(cluster, *server).await,
+        Member::Promote(server) => promote(cluster, cluster.run.server(*server)?).await,
+        Member::Demote(target) => demote(cluster, resolve(cluster, *target, LEADS_WITHIN).await?).await,
         Member::Remove(target) => remove(cluster, resolve(cluster, *target, LEADS_WITHIN).await?).await,
         Member::Grow(voters) => grow(cluster, *voters).await,
         Member::ProposeAdd { server, name } => {
@@ -66,6 +68,11 @@ async fn add(cluster: &Cluster, server: NodeId) -> Result<(), Failure> {
         }
         cluster.start(server, ChangeKind::Started(Vec::new())).await?;
     }
+    promote(cluster, server).await
+}
+
+async fn promote(cluster: &Cluster, server: NodeId) -> Result<(), Failure> {
+    let name = server.to_string();
     until(cluster, &format!("promoting {server}"), |leader| match standing(leader, &name) {
         Some(Standing::Voter) => Next::Done,
         _ if lag(leader, &name).is_some_and(|lag| lag <= LAG_MAX) => Next::Request(Proposal::Promote(server)),
@@ -73,6 +80,17 @@ async fn add(cluster: &Cluster, server: NodeId) -> Result<(), Failure> {
     })
     .await?;
     cluster.run.add_change(cluster.run.now(), server, ChangeKind::Voter);
+    Ok(())
+}
+
+async fn demote(cluster: &Cluster, server: NodeId) -> Result<(), Failure> {
+    let name = server.to_string();
+    until(cluster, &format!("demoting {server}"), |leader| match standing(leader, &name) {
+        Some(Standing::Learner) => Next::Commit,
+        _ => Next::Request(Proposal::Demote(server)),
+    })
+    .await?;
+    cluster.run.add_change(cluster.run.now(), server, ChangeKind::Learner);
     Ok(())
 }
 

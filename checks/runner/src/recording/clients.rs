@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use raftlab_node::api::Consistency;
 use raftlab_node::load::{Mix, Plan, Report};
 use raftlab_node::operation::{Action, Operation, Outcome};
 use raftlab_node::syncs::percentile;
@@ -146,12 +147,14 @@ impl Recording {
     /// Notes that a single request is sent now. Returns the number of the request.
     pub fn begin_request(&self, name: &str, request: &Request) -> u64 {
         let operation = match request {
+            Request::Operation { consistency: Consistency::Stale, .. }
+            | Request::Backup
+            | Request::Change(_) => None,
             Request::Operation { key, action, .. } => {
                 let client = self.reserve_clients(1);
                 self.add(Fact::Request(name.into(), client));
                 Some((client, key.clone(), action.clone()))
             }
-            Request::Change(_) => None,
         };
         let clients = &mut *self.clients.lock();
         // The name now stands for this request, even if an earlier one with the same name ends later.

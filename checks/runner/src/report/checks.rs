@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use raftlab_judge::history::HistoryReport;
+use raftlab_judge::journals::brief;
 use raftlab_node::role::Role;
 use raftlab_observe::Sample;
 use raftlab_units::format::{grouped, seconds};
@@ -10,7 +11,7 @@ use raftlab_units::micros;
 use raftlab_viewer::Verdict;
 
 use super::{Analysis, Check, CheckResult, Replay, excuses};
-use crate::record::{Change, Record, Samples, ServerFailure};
+use crate::record::{Change, Fact, Record, Samples, ServerFailure};
 use crate::recording::REQUEST_TIMEOUT;
 
 /// Returns the results of all checks but that of the scenario.
@@ -25,6 +26,7 @@ pub fn all(
         Some(replay) => results.extend(replay.checks.iter().cloned()),
         None => results.push(Check::Replay.result(Verdict::Incomplete, "the servers recorded no journals")),
     }
+    results.extend(violations(record));
     // A session of the web lab may have no clients.
     let has_clients = record.has_clients();
     results.extend(has_clients.then(|| match history {
@@ -46,6 +48,18 @@ fn shutdown(record: &Record) -> CheckResult {
     }
     let message = "the run was not shut down with `raftlab down`: the last events may be missing";
     Check::Shutdown.result(Verdict::Incomplete, message)
+}
+
+/// Returns a result for each violation that was seen while the servers ran.
+fn violations(record: &Record) -> impl Iterator<Item = CheckResult> {
+    record.log.iter().filter_map(|entry| {
+        let (check, message) = match &entry.fact {
+            Fact::ImpossibleReply(message) => (Check::Replies, message),
+            Fact::DamagedSnapshot(message) => (Check::Snapshots, message),
+            _ => return None,
+        };
+        Some(check.result(Verdict::Violated, format!("{message}, at {}", time(record, entry.at_us))))
+    })
 }
 
 /// Checks that each term has at most one leader, by the servers' events and samples.
@@ -244,7 +258,7 @@ fn panics(record: &Record) -> CheckResult {
         }
         [] => Check::Panics.passed("none in the server logs"),
         [first, ..] => {
-            Check::Panics.result(Verdict::Error, format!("{} in all; {first}", record.panics.len()))
+            Check::Panics.result(Verdict::Error, format!("{} in all; {}", record.panics.len(), brief(first)))
         }
     }
 }

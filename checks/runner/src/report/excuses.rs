@@ -2,6 +2,7 @@
 
 use raftlab_node::chaos::DiskFault;
 use raftlab_node::event::EventKind;
+use raftlab_node::wal::Damage;
 use raftlab_scenario::{DataFault, Fault};
 
 use super::Analysis;
@@ -74,14 +75,22 @@ fn has_failed_write(before: &[Change], failure: &Change, is_simulated: bool) -> 
 }
 
 /// Returns whether the server's log was damaged and the server has not run since, or its disk was replaced and it has
-/// not followed a leader since.
+/// not followed a leader since. A server need not notice a damaged snapshot before its next start.
 fn has_damaged_log(record: &Record, before: &[Change], failure: &Change) -> bool {
     let is_rot = |change: &Change| matches!(change.fault(), Some(Fault::Data(_, DataFault::Rot(_))));
     let damaged = before
         .iter()
         .rfind(|change| change.server == failure.server && (is_rot(change) || change.replaces_disk()));
     damaged.is_some_and(|damaged| {
-        let is_since = |at_us| damaged.at_us < at_us && at_us < failure.at_us;
+        let mut noticeable_from = damaged.at_us;
+        if matches!(damaged.fault(), Some(Fault::Data(_, DataFault::Rot(Damage::Snapshot)))) {
+            let is_next_start = |change: &&Change| {
+                change.server == failure.server && change.is_start() && change.at_us > damaged.at_us
+            };
+            noticeable_from = before.iter().find(is_next_start).map_or(u64::MAX, |start| start.at_us);
+        }
+
+        let is_since = |at_us| noticeable_from < at_us && at_us < failure.at_us;
         let samples = record.monitoring.samples.iter().filter(|sample| is_since(sample.at_us));
         let mut answers = samples.filter(|sample| sample.reachable && failure.is_at(&sample.server));
         // A run without samples still has the events.

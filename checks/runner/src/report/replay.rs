@@ -15,9 +15,6 @@ use crate::record::fault_windows::fault_windows;
 use crate::record::{Journals, Record, ServerFailure};
 use crate::simulated::spec;
 
-/// Maximum length of the sentence about a violation, in characters. Some violations quote whole logs.
-const CAUSE_MAX: usize = 200;
-
 /// Result of replaying the journals through the core, or of checking the logs of another system's servers.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Replay {
@@ -53,8 +50,9 @@ impl Replay {
         let told = report.events.list.iter().find_map(|event| Some(&event.violation.as_ref()?.text));
         let mut checks = Vec::new();
         match first(FindingKind::Violated) {
-            Some(finding) => checks
-                .push(Check::Replay.result(Verdict::Violated, shorten(told.unwrap_or(&finding.message)))),
+            Some(finding) => {
+                checks.push(Check::Replay.result(Verdict::Violated, told.unwrap_or(&finding.message)));
+            }
             None if report.findings.is_empty() => checks.push(Check::Replay.result(report.verdict, &summary)),
             None => {}
         }
@@ -62,9 +60,7 @@ impl Replay {
         for (kind, verdict) in
             [(FindingKind::Diverged, Verdict::Violated), (FindingKind::Refused, Verdict::Error)]
         {
-            checks.extend(
-                first(kind).map(|finding| Check::Journals.result(verdict, shorten(&finding.to_string()))),
-            );
+            checks.extend(first(kind).map(|finding| Check::Journals.result(verdict, finding.to_string())));
         }
         let mut details: Vec<_> =
             [summary].into_iter().chain(report.findings.iter().map(ToString::to_string)).collect();
@@ -86,16 +82,12 @@ impl Replay {
     }
 }
 
-fn shorten(text: &str) -> String {
-    let ellipsis = text.chars().nth(CAUSE_MAX).map(|_| '…');
-    text.chars().take(CAUSE_MAX).chain(ellipsis).collect()
-}
-
 /// Returns what the replay must know besides the journals: the faults, which incarnations were started or killed, and
 /// which servers were started with other initial voters.
 pub fn options(record: &Record) -> Options {
     let mut options =
         Options { keys: shared_keys(record), ..Options::weakened(spec::weakening(&record.setup.flags)) };
+    options.sessions_max = spec::sessions_max(&record.setup.flags);
     let mut started = BTreeSet::new();
     for change in &record.changes {
         options.faults.extend(change.fault_kind().map(|_| change.at_us));

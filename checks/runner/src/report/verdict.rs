@@ -7,7 +7,7 @@
 use std::fmt;
 
 use raftlab_judge::history::HistoryReport;
-use raftlab_scenario::{Scenario, Violation};
+use raftlab_scenario::{Expected, Scenario, Violation};
 use raftlab_units::exit;
 use raftlab_viewer::Verdict;
 use serde::Serialize;
@@ -37,6 +37,12 @@ pub enum Check {
     Property(&'static str),
     /// The clients' history is linearizable.
     Linearizability,
+    /// Servers gave only replies that the protocol can give.
+    #[strum(to_string = "possible replies")]
+    Replies,
+    /// No damaged snapshot was passed on.
+    #[strum(to_string = "intact snapshots")]
+    Snapshots,
     /// Every injected fault fired.
     Faults,
     /// A write was acknowledged.
@@ -217,10 +223,12 @@ fn scenario(record: &Record, expected: &[Violation], checks: &[CheckResult]) -> 
     }
     let all = &record.expectations;
     if let Some(failed) = all.iter().find(|checked| !checked.holds && checked.differs.is_none()) {
-        return check.result(
-            Verdict::Unexpected,
-            format!("`{}` was not true after {} ms", failed.expect, failed.after_ms),
-        );
+        let message = format!("`{}` was not true after {} ms", failed.expect, failed.after_ms);
+        // The details of other expectations are the state of every server, which is no reason.
+        return match failed.details.first().filter(|_| failed.expect.what == Expected::MembersIdle) {
+            Some(reason) => check.result(Verdict::Unexpected, format!("{reason}; {message}")),
+            None => check.result(Verdict::Unexpected, message),
+        };
     }
     if !record.is_ended() {
         return check.result(Verdict::Incomplete, "it has not been played to its end");

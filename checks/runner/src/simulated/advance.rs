@@ -10,7 +10,7 @@ use raftlab_node::metrics;
 use raftlab_node::operation::Outcome;
 use raftlab_node::peers::server_name;
 use raftlab_observe::EventLine;
-use raftlab_sim::{ClientId, ClientResponse, FinishedRequest, Simulation};
+use raftlab_sim::{ClientId, ClientResponse, FinishedRequest, Simulation, Violation};
 
 use super::Limits;
 use super::clients::Crew;
@@ -132,7 +132,18 @@ impl Inner {
         }
     }
 
+    /// Records the first violation of each kind that the simulator has seen.
+    pub fn record_violations(&mut self, run: &Recording) {
+        for violation in self.simulation.take_violations() {
+            run.add_first(match violation {
+                Violation::Reply(message) => Fact::ImpossibleReply(message),
+                Violation::Snapshot(message) => Fact::DamagedSnapshot(message),
+            });
+        }
+    }
+
     fn record_events(&mut self, run: &Recording) {
+        self.record_violations(run);
         for event in self.simulation.take_events() {
             if let (EventKind::Ended { .. }, Ok(server)) = (&event.kind, server_name(&event.server)) {
                 let incarnation = self.simulation.server(server).map(|server| server.incarnations);
@@ -147,9 +158,9 @@ impl Inner {
 fn end_request(run: &Recording, number: u64, request: &Request, finished: &FinishedRequest) {
     let outcome = match (request, &finished.response) {
         (Request::Operation { action, .. }, response) => outcome(action, response),
-        (Request::Change(_), ClientResponse::NotDone(_)) => Outcome::Failed,
-        (Request::Change(_), ClientResponse::Unknown(_)) => Outcome::Unknown,
-        (Request::Change(_), _) => Outcome::Done,
+        (_, ClientResponse::NotDone(_)) => Outcome::Failed,
+        (_, ClientResponse::Unknown(_)) => Outcome::Unknown,
+        (Request::Change(_) | Request::Backup, _) => Outcome::Done,
     };
     run.end_request(number, finished.at.0, (outcome, reason(&finished.response)));
 }

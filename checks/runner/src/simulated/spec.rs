@@ -1,10 +1,12 @@
 //! Settings of simulated servers from the flags of `raftlab-server`.
 
-use std::num::NonZero;
+use std::num::{NonZero, NonZeroUsize};
 
 use raftlab_checker::gallery;
 use raftlab_core::{Features, Limits, Rule, Span, Time};
 use raftlab_model::Weakening;
+use raftlab_node::kv::SESSIONS_MAX;
+use raftlab_node::node::NodeLimits;
 use raftlab_node::protocol::{FLAGS, Protocol, parse};
 use raftlab_node::wire::{self, ETHERNET_MTU};
 use raftlab_sim::{Bandwidth, Durations, Latency, Spec};
@@ -39,6 +41,11 @@ pub fn weakening(flags: &[String]) -> Option<Weakening> {
     without(flags).ok()?.0
 }
 
+/// Returns the maximum number of sessions in the flags of simulated servers. Returns `None` for the flags of others.
+pub fn sessions_max(flags: &[String]) -> Option<NonZeroUsize> {
+    Some(settings(&without(flags).ok()?.1).ok()?.spec.sessions_max)
+}
+
 /// Returns the election timeout in the flags of any system's servers, or the default, in microseconds.
 pub fn election_timeout_us(flags: &[String]) -> u64 {
     let words: Vec<&str> = flags.iter().flat_map(|flag| flag.split('=')).collect();
@@ -64,7 +71,8 @@ pub struct Settings {
 
 /// Returns the settings of a simulation. Its servers have the flags of the protocol, and some that real servers lack:
 /// `--disregard-votes BOOL` (dissertation 4.2.3), `--message-entries N`, `--chunk-bytes N`,
-/// `--window-bytes N` (a fixed window), `--kept-bytes N` (entries behind a snapshot) and `--segment-bytes N`.
+/// `--window-bytes N` or `MIN..MAX`, `--kept-bytes N` (entries behind a snapshot), `--segment-bytes N`, `--max-sessions N`,
+/// and the [limits of a node](NodeLimits): `--max-uncommitted N`, `--max-wait TIME` and `--applied-at-once N`.
 ///
 /// # Errors
 ///
@@ -75,6 +83,8 @@ pub fn settings(flags: &[String]) -> Result<Settings, Failure> {
     let (mut protocol, mut durations) = (Protocol::default(), Durations::default());
     let (mut limits, mut chunk_bytes, mut segment_bytes) = (Limits::default(), None, SEGMENT_BYTES);
     let (mut disregard_votes, mut pins_clients, mut inputs_max) = (false, false, u64::MAX);
+    let mut node_limits = NodeLimits::default();
+    let mut sessions_max = SESSIONS_MAX;
     let mut words = flags.iter().map(String::as_str);
     while let Some(word) = words.next() {
         let (flag, value) = word.split_once('=').unwrap_or_else(|| (word, words.next().unwrap_or_default()));
@@ -85,8 +95,16 @@ pub fn settings(flags: &[String]) -> Result<Settings, Failure> {
             }
             "chunk-bytes" => parse(value, NUMBER).map(|value| chunk_bytes = Some(NonZero::get(value))),
             "window-bytes" => {
-                size(value).map(|bytes| (limits.window_bytes_min, limits.window_bytes_max) = (bytes, bytes))
+                window(value).map(|range| (limits.window_bytes_min, limits.window_bytes_max) = range)
             }
+            "max-uncommitted" => {
+                parse(value, NUMBER).map(|value| node_limits.uncommitted = NonZero::get(value))
+            }
+            "max-wait" => duration(value).map(|time| node_limits.wait = Span(micros(time))),
+            "applied-at-once" => {
+                parse(value, NUMBER).map(|value| node_limits.applied_at_once = NonZero::get(value))
+            }
+            "max-sessions" => parse(value, NUMBER).map(|value| sessions_max = value),
             "kept-bytes" => size(value).map(|bytes| limits.kept_bytes = bytes),
             "segment-bytes" => parse(value, NUMBER).map(|value| segment_bytes = NonZero::get(value)),
             "link-latency" => latency(value, durations.link).map(|value| durations.link = value),
@@ -98,12 +116,7 @@ pub fn settings(flags: &[String]) -> Result<Settings, Failure> {
             "pin-clients" => parse(value, BOOL).map(|value| pins_clients = value),
             "max-inputs" => parse(value, NUMBER).map(|value| inputs_max = NonZero::get(value)),
             name if FLAGS.iter().any(|(known, ..)| *known == name) => protocol.set(name, value),
-            _ => {
-                return Err(Failure::usage(format!(
-                    "unexpected argument '{flag}': simulated servers do not have it. `raftlab run --help` lists the \
-                     simulator's own flags, and `raftlab server --help` those for `--on udp`"
-                )));
-            }
+            _ => return Err(unknown_flag(flag)),
         };
         set.map_err(|error| Failure::usage(format!("invalid value '{value}' for '{flag}': {error}")))?;
     }
@@ -119,8 +132,22 @@ pub fn settings(flags: &[String]) -> Result<Settings, Failure> {
     (limits.message_bytes, limits.chunk_bytes) =
         (usual.message_bytes, chunk_bytes.unwrap_or(usual.chunk_bytes));
     let features = Features { disregard_votes, ..protocol.features() };
-    let spec = Spec { features, timing, disk_io, compaction, limits, segment_bytes };
+    let spec =
+        Spec { features, timing, disk_io, compaction, limits, segment_bytes, node_limits, sessions_max };
     Ok(Settings { spec, durations, pins_clients, inputs_max })
+}
+
+fn unknown_flag(flag: &str) -> Failure {
+    Failure::usage(format!(
+        "unexpected argument '{flag}': simulated servers do not have it. `raftlab run --help` lists the simulator's own \
+         flags, and `raftlab server --help` those for `--on udp`"
+    ))
+}
+
+/// Parses the smallest and the largest size of a window, in bytes. A single size is both.
+fn window(text: &str) -> Result<(u64, u64), String> {
+    let (min, max) = text.split_once("..").unwrap_or((text, text));
+    Ok((size(min)?, size(max)?))
 }
 
 /// Parses a size per second.

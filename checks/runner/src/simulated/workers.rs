@@ -141,7 +141,10 @@ pub fn reason(response: &ClientResponse) -> Option<String> {
         ClientResponse::Done(Response::MismatchValueOmitted) => {
             Some("not swapped, and the session did not keep the value".into())
         }
-        ClientResponse::Done(_) | ClientResponse::Value(_) | ClientResponse::Changed => None,
+        ClientResponse::Done(_)
+        | ClientResponse::Value(_)
+        | ClientResponse::Changed
+        | ClientResponse::Exported => None,
     }
 }
 
@@ -158,7 +161,10 @@ pub fn outcome(action: &Action, response: &ClientResponse) -> Outcome {
         }
         (ClientResponse::Done(Response::Mismatch { value }), _) => Outcome::Unequal(text(value)),
         (ClientResponse::Done(Response::Done { .. }), Action::Cas { .. }) => Outcome::Swapped,
-        (ClientResponse::Done(Response::Done { .. }) | ClientResponse::Changed, _) => Outcome::Done,
+        (
+            ClientResponse::Done(Response::Done { .. }) | ClientResponse::Changed | ClientResponse::Exported,
+            _,
+        ) => Outcome::Done,
         (ClientResponse::Unknown(_), _) => Outcome::Unknown,
     }
 }

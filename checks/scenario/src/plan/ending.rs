@@ -1,16 +1,20 @@
 //! The ending of a random scenario: the repair, and faults that a healthy cluster must withstand.
 //!
 //! The generator cannot know which of its proposals took effect. So the scenario removes every server that may have been
-//! removed, or may have lost its log, as an operator would. Then the members are known, and lines can name them.
+//! removed, or may have lost its log, as an operator would. It also promotes those that may have been
+//! demoted. Then the members are known, and lines can name them.
 
 use raftlab_core::NodeId;
 
 use super::{Part, Plan, RECOVERS};
 use crate::words::list;
-use crate::{DataFault, Fault, Proposal, Target, Time};
+use crate::{Command, DataFault, Fault, Proposal, Target, Time};
 
 /// Name of the property that a repaired cluster works again.
 pub const LIVENESS: &str = "liveness";
+
+/// Name of the property that no queue or count of a server leaks.
+const NO_LEAK: &str = "an idle cluster has no pending work";
 
 /// Flags for the [checks under load](LargeCheck). A store of 2 MB takes as long on these links and disks as one of 100 MB
 /// in a data centre.
@@ -153,13 +157,27 @@ impl Plan {
         let (gone, members): (Vec<_>, Vec<_>) = initial.into_iter().partition(may_be_gone);
         let repair = format!("\n# The repair.\nheal\ntry start all\n{}{RECOVERS}", each("remove", &gone));
         // Earlier requests may still change the leader or the membership.
-        let settle = format!("wait {}\nwait 1s\n{RECOVERS}{}", self.timeouts(4), write("recovered"));
+        let settle = format!("wait {}\nwait 1s\n{RECOVERS}", self.timeouts(4));
         let mut parts = vec![(LIVENESS, repair + &settle)];
+        // This comes before the next change of leader, which would reset the leader's counts.
+        parts.extend(become_idle());
+        parts.push((LIVENESS, write("recovered")));
+
         if members.len() >= 3 {
-            parts.push((LIVENESS, each("remove", &joined)));
+            let mut demoted = members.clone();
+            demoted.retain(|server| {
+                self.faults.iter().any(|(_, fault)| *fault == Fault::Propose(Proposal::Demote(*server)))
+            });
+            let load = Command::Load(self.load.clone());
+            parts.push((
+                LIVENESS,
+                format!("{}{}{load}\n", each("promote", &demoted), each("remove", &joined)),
+            ));
+
             let unused = |place| NodeId(known.iter().map(|server| server.0).max().unwrap_or(0) + place);
             parts.extend(self.check.into_iter().flat_map(|check| self.withstand(check, &members, unused(1))));
             parts.extend(self.loss.into_iter().flat_map(|loss| self.lose_data(loss, &members, unused(2))));
+            parts.extend(become_idle());
         }
         parts
     }
@@ -279,6 +297,14 @@ pub(super) fn lost_by(fault: &Fault) -> Option<NodeId> {
         Fault::Propose(Proposal::Remove(server)) | Fault::Data(Target::Server(server), _) => Some(server),
         _ => None,
     }
+}
+
+/// Returns the parts in which the clients stop, and the servers must finish all their work.
+fn become_idle() -> [Part; 2] {
+    [
+        (LIVENESS, "stop-load\nexpect members caught up within 1m\n".into()),
+        (NO_LEAK, "expect members idle within 20s\n".into()),
+    ]
 }
 
 /// Returns the lines that make a server the leader of a healthy cluster.

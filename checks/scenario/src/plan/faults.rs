@@ -25,7 +25,7 @@ pub struct Faults {
     joined: u64,
     /// Whether servers read by lease. Then clocks drift only as far as leases tolerate, and some faults target leases.
     reads_by_lease: bool,
-    /// Initial servers that no fault has tried to remove, and whose logs are intact.
+    /// Initial servers that no fault has tried to remove or demote, and whose logs are intact.
     intact: BTreeSet<NodeId>,
     /// Whether a log was damaged. That happens once at most, because a server with a damaged log never returns.
     has_rotted: bool,
@@ -61,7 +61,7 @@ impl Faults {
         if self.reads_by_lease && self.initial_voters > 1 && self.random.one_in(2) {
             return self.attack_lease();
         }
-        match self.random.below(15) {
+        match self.random.below(18) {
             0 | 1 => self.crash(),
             2 => {
                 let (server, ms) = (self.target(), self.random.between(50, 3000));
@@ -91,6 +91,8 @@ impl Faults {
             }
             11 => self.lose_two_leaders(),
             12 => self.hide_commits(),
+            13 => self.keep_learners(),
+            14 => self.damage_snapshot(),
             _ => self.change_membership(),
         }
         if self.random.one_in(2) {
@@ -121,13 +123,18 @@ impl Faults {
         NodeId(self.random.between(1, self.initial_voters))
     }
 
+    /// Returns one of the initial servers, or of those that may have joined.
+    fn any_server(&mut self) -> NodeId {
+        NodeId(self.random.between(1, self.joined))
+    }
+
     fn other(&mut self, than: NodeId) -> NodeId {
         NodeId((than.0 + self.random.below(self.initial_voters - 1)) % self.initial_voters + 1)
     }
 
     /// Returns the leader in half of the cases, and a random server in the others.
     fn target(&mut self) -> Target {
-        if self.random.one_in(2) { Target::Leader } else { Target::Server(self.server()) }
+        if self.random.one_in(2) { Target::Leader } else { Target::Server(self.any_server()) }
     }
 
     /// Cuts off a leader that may still read by its lease, while clients reach it. The other servers must not elect a
@@ -218,7 +225,7 @@ impl Faults {
         self.add(Fault::Start(None));
     }
 
-    /// Gives up a server by a removal, or by damage to its log, unless the cluster might lose its majority for good.
+    /// Gives up a server by a removal, a demotion, or damage to its log, unless the cluster might lose its majority for good.
     /// Returns whether it did.
     fn give_up(&mut self, server: NodeId, rots: bool) -> bool {
         let left = self.intact.iter().filter(|other| **other != server).count();
@@ -257,7 +264,7 @@ impl Faults {
     /// Partitions the servers, and the next one that may join, in one direction or both.
     fn partition(&mut self) {
         let (mut from, mut to) = (Vec::new(), Vec::new());
-        for server in (1..=self.initial_voters + 1).map(|server| Target::Server(NodeId(server))) {
+        for server in (1..=self.joined + 1).map(|server| Target::Server(NodeId(server))) {
             if self.random.one_in(2) { from.push(server) } else { to.push(server) }
         }
         let is_one_way = !self.random.one_in(2);
@@ -265,7 +272,7 @@ impl Faults {
     }
 
     fn bad_link(&mut self) {
-        let (from, to) = (self.server(), self.server());
+        let (from, to) = (self.any_server(), self.any_server());
         // Some links are so slow that a message arrives in a later term.
         let max_jitter = if self.random.one_in(3) { 2000 } else { 100 };
         let (delay_ms, jitter_ms) = (float(self.random.below(30)), float(self.random.below(max_jitter)));
@@ -301,17 +308,84 @@ impl Faults {
 
     fn change_membership(&mut self) {
         let server = self.server();
-        match self.random.below(4) {
-            1 if self.give_up(server, false) => self.add(Fault::Propose(Proposal::Remove(server))),
-            // The ending needs two more names.
-            2 | 3 if self.joined + 2 < NAME_MAX => {
-                self.joined += 1;
-                let server = NodeId(self.joined);
-                self.add(Fault::Propose(Proposal::Add(server)));
+        match self.random.below(7) {
+            0 if self.give_up(server, false) => self.add(Fault::Propose(Proposal::Remove(server))),
+            1 if self.give_up(server, false) => self.add(Fault::Propose(Proposal::Demote(server))),
+            2 | 3 if self.has_names_for(1) => {
+                let learner = self.add_learner();
                 self.wait(50, 1000);
-                self.add(Fault::Propose(Proposal::Promote(server)));
+                self.add(Fault::Propose(Proposal::Promote(learner)));
+            }
+            // The leader must refuse these if the server is already a voter, or is still a learner.
+            4 => {
+                let server = self.any_server();
+                let proposal = self.random.choose(&[Proposal::Promote(server), Proposal::MoveLeader(server)]);
+                self.add(Fault::Propose(proposal));
             }
             _ => self.add(Fault::Propose(Proposal::MoveLeader(server))),
         }
+    }
+
+    /// Returns whether `count` more servers can join. The ending needs two more names.
+    fn has_names_for(&self, count: u64) -> bool {
+        self.joined + count + 2 <= NAME_MAX
+    }
+
+    /// Proposes a new server as a learner, and returns it.
+    fn add_learner(&mut self) -> NodeId {
+        self.joined += 1;
+        let learner = NodeId(self.joined);
+        self.add(Fault::Propose(Proposal::Add(learner)));
+        learner
+    }
+
+    /// Adds two learners, of which one stays a learner. It is away while the membership changes, so it may hear of that
+    /// only from a snapshot. Then it loses its leader, and must not start an election.
+    fn keep_learners(&mut self) {
+        if !self.has_names_for(2) {
+            return;
+        }
+        let absent = Target::Server(self.add_learner());
+        self.wait(100, 500);
+        let present = self.add_learner();
+        self.wait(300, 1000);
+
+        let is_killed = self.random.one_in(2);
+        self.add(if is_killed { Fault::Kill(absent) } else { Fault::Isolate(absent) });
+        let voter = self.server();
+        let change = match self.random.below(5) {
+            0 => Proposal::Remove(present),
+            1 if self.give_up(voter, false) => Proposal::Demote(voter),
+            _ => Proposal::Promote(present),
+        };
+        // Under load, a learner often lacks the latest entry, and the leader refuses to promote it.
+        for _ in 0..2 {
+            self.add(Fault::Propose(change));
+            self.wait(300, 1200);
+        }
+        self.repair();
+
+        self.wait(500, 1500);
+        let isolated = self.random.choose(&[absent, Target::Leader]);
+        self.add(Fault::Isolate(isolated));
+    }
+
+    /// Damages the snapshot of a running leader, just before or while a follower that was away needs it.
+    fn damage_snapshot(&mut self) {
+        let leader = self.server();
+        if self.has_rotted || !self.give_up(leader, true) {
+            return self.crash();
+        }
+        self.add(Fault::Propose(Proposal::MoveLeader(leader)));
+        self.wait(100, 500);
+
+        let follower = self.other(leader);
+        self.add(Fault::Kill(Target::Server(follower)));
+        self.wait(500, 3000);
+        self.repair();
+        if self.random.one_in(2) {
+            self.wait(0, 300);
+        }
+        self.add(Fault::Data(Target::Server(leader), DataFault::Rot(Damage::Snapshot)));
     }
 }

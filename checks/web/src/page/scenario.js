@@ -53,7 +53,7 @@ export function withoutRule(text, rule) {
 
 // Returns the line for a client's request: `put x 3 to n2 as w3`. Each write has a new value.
 export function clientLine({ lines }, verb, server) {
-  const count = lines.filter(({ command: { operate } }) => operate && (operate.value === null) === (verb === "get")).length + 1;
+  const count = lines.filter(({ command: { operate } }) => operate && (operate.action === "get") === (verb === "get")).length + 1;
   const to = server ? ` to ${server}` : "";
   return verb === "put" ? `put x ${count}${to} as w${count}` : `get x${to} as r${count}`;
 }

@@ -89,6 +89,17 @@ impl Directory {
         Ok(Directory { path, handle, _lock: lock.map(Arc::new), profile: Arc::default() })
     }
 
+    /// Opens a directory without its lock, to inject a fault into the files of a running server.
+    ///
+    /// # Errors
+    ///
+    /// Returns the operating system's error.
+    pub fn open_unlocked(path: impl Into<PathBuf>) -> io::Result<Directory> {
+        let path = path.into();
+        let handle = fs::File::open(&path)?.into();
+        Ok(Directory { path, handle, _lock: None, profile: Arc::default() })
+    }
+
     fn open_file(&self, name: &str, is_new: bool) -> io::Result<ProfiledFile> {
         let file = OpenOptions::new().read(true).write(true).create_new(is_new).open(self.path.join(name))?;
         Ok(ProfiledFile { file, profile: Arc::clone(&self.profile) })

@@ -1,11 +1,11 @@
-//! Fault injection: damage to the log of a stopped server, in a real directory or in a simulator.
+//! Fault injection: damage to the files of a server, in a real directory or in a simulator.
 
 use std::io;
 
 use serde::{Deserialize, Serialize};
 
 use super::frame::FREE;
-use super::segment::{HEADER_BYTES, UNFINISHED, segment_number};
+use super::segment::{HEADER_BYTES, UNFINISHED, segment_number, snapshot_index};
 use crate::disk::{Disk, File, SECTOR_BYTES};
 
 /// Damage that recovery must notice by itself.
@@ -18,11 +18,13 @@ pub enum Damage {
     Zeros,
     /// The last segment is missing.
     LastSegment,
+    /// One bit is flipped in the newest snapshot. Only this damage is possible while the server runs.
+    Snapshot,
 }
 
 impl Damage {
     /// Damages a log. `random` selects the place. Returns the file and the offset at which the damage begins, or `None`
-    /// if there is no log.
+    /// if there is no log, or no snapshot to damage.
     ///
     /// # Errors
     ///
@@ -30,9 +32,13 @@ impl Damage {
     pub fn inject(self, disk: &impl Disk, random: usize) -> io::Result<Option<(String, usize)>> {
         let mut names = disk.names()?;
         names.retain(|name| !name.ends_with(UNFINISHED));
-        let Some(last) = names.iter().rfind(|name| segment_number(name).is_some()).cloned() else {
-            return Ok(None);
-        };
+        if self == Damage::Snapshot {
+            let newest = names.iter().filter_map(|name| snapshot_index(name)).max();
+            names.retain(|name| newest.is_some() && snapshot_index(name) == newest);
+        }
+        let is_target = |name: &&String| self == Damage::Snapshot || segment_number(name).is_some();
+        let Some(last) = names.iter().rfind(is_target).cloned() else { return Ok(None) };
+
         let (name, at, bytes) = match self {
             Damage::LastSegment => {
                 disk.remove(&last)?;
@@ -43,7 +49,7 @@ impl Damage {
                 let at = (random % used(&bytes).max(1) / SECTOR_BYTES * SECTOR_BYTES).max(HEADER_BYTES);
                 (last, at, vec![0; bytes.len().saturating_sub(at)])
             }
-            Damage::Bit => {
+            Damage::Bit | Damage::Snapshot => {
                 let files = names.into_iter().map(|name| Ok((disk.read(&name, u64::MAX)?, name)));
                 let mut files = files.collect::<io::Result<Vec<_>>>()?;
                 files.retain(|(bytes, _)| used(bytes) > 0);

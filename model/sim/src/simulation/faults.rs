@@ -139,7 +139,15 @@ impl Simulation {
 
     /// Damages the log of a stopped server. Returns the file and the offset of the damage. If a host bug truncates the
     /// log instead, returns the index of the first lost entry. Returns `None` if the server is running or has no log.
+    ///
+    /// [`Damage::Snapshot`] is also possible while the server runs, but needs a snapshot.
     pub fn damage_log(&mut self, id: NodeId, damage: Damage) -> Option<(String, usize)> {
+        if damage == Damage::Snapshot {
+            let (file, offset) = self.servers.get_mut(&id)?.damage_snapshot(&mut self.rng)?;
+            self.damaged_snapshots.insert(file.clone());
+            return Some((file, offset));
+        }
+
         let server = self.servers.get_mut(&id).filter(|server| !server.is_up())?;
         server.damage_log(damage, self.spec.segment_bytes, &mut self.rng)
     }

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use raftlab_core::{DiskIo, Features, Limits, NodeId, Span, Time, Timing};
+use raftlab_node::kv::SESSIONS_MAX;
+use raftlab_node::node::NodeLimits;
 use raftlab_node::role::Role;
 use raftlab_sim::{Durations, HostBugs, JoinMode, NoObserver, Simulation, Spec};
 
@@ -17,6 +19,8 @@ pub fn spec() -> Spec {
         compaction: None,
         limits: Limits::default(),
         segment_bytes: 64 << 10,
+        node_limits: NodeLimits::default(),
+        sessions_max: SESSIONS_MAX,
     }
 }
 

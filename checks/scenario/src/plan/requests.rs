@@ -1,0 +1,38 @@
+//! Single requests at random times: the operations of the API that the clients of a load do not send.
+
+use std::time::Duration;
+
+use raftlab_core::NodeId;
+use raftlab_node::api::Consistency;
+use raftlab_node::operation::Action;
+
+use super::random::Random;
+use crate::{Command, KEY_PREFIX, Load, Operate, Target};
+
+/// Longest pause between two requests, in milliseconds.
+const PAUSE_MAX_MS: u64 = 6000;
+
+/// Returns requests within `duration`, each with its time. They read the keys of `load`, and name only the initial
+/// `servers`.
+pub fn draw(random: &mut Random, duration: Duration, servers: u64, load: &Load) -> Vec<(Duration, Command)> {
+    let mut requests = Vec::new();
+    let mut at = Duration::ZERO;
+    loop {
+        at += Duration::from_millis(random.between(1, PAUSE_MAX_MS));
+        if at >= duration {
+            return requests;
+        }
+
+        let key = format!("{KEY_PREFIX}{}", random.below(load.keys.into()));
+        let to = Some(Target::Server(NodeId(random.between(1, servers))));
+        let read = |consistency| {
+            Command::Operate(Operate { name: key.clone(), key, action: Action::Get, consistency, to })
+        };
+        let request = match random.below(3) {
+            0 => read(Consistency::Stale),
+            1 => read(Consistency::Lease),
+            _ => Command::Backup { name: "backup".into() },
+        };
+        requests.push((at, request));
+    }
+}

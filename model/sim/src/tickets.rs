@@ -1,0 +1,389 @@
+//! The requests that a server has not answered yet, and which replies each of them can get.
+//!
+//! **Problem.** A client retries after most replies. So a wrong reply often looks like a lost message, and the history
+//! stays linearizable.
+//!
+//! **Idea.** The simulator notes how the server stood when a request arrived, and what became of the request's entry.
+//! It reads both from the core's log and role, not from the node's own lists of clients. A reply must agree with these
+//! notes, as the table in [`raftlab_node::node`] describes.
+
+use std::collections::BTreeMap;
+
+use raftlab_core::{Change, Index, LogId, NodeId, Raft, Role, SessionId, Term, Time};
+use raftlab_node::kv::{Applied, Command, Operation, Response, Store};
+use raftlab_node::node::{Node, Reply, Request, RequestId};
+
+use crate::client::ClientId;
+
+/// Result of checking a reply. The error completes the sentence "…, but".
+type Possible = Result<(), &'static str>;
+
+/// The unanswered requests of one process.
+#[derive(Debug, Default)]
+pub struct Tickets {
+    open: BTreeMap<RequestId, Ticket>,
+    last_id: u64,
+    /// commitIndex when the fates of the entries were last updated.
+    commit: Index,
+}
+
+/// A request without a reply.
+#[derive(Debug)]
+pub struct Ticket {
+    /// Client that waits.
+    pub client: ClientId,
+    /// Id of the client's attempt.
+    pub attempt: u64,
+    request: Request,
+    arrival: Arrival,
+    /// Entry that the server has appended for a command or a membership change, if any.
+    entry: Option<(LogId, Fate)>,
+}
+
+/// State of a server just before a request.
+#[derive(Debug)]
+struct Arrival {
+    /// Time on the server's clock.
+    at: Time,
+    /// Last entry of the log.
+    last: LogId,
+    term: Term,
+    is_leader: bool,
+    leader: Option<NodeId>,
+    /// Target of the leadership transfer in progress.
+    successor: Option<NodeId>,
+    /// True if the server has a reason to refuse this request as busy.
+    is_busy: bool,
+    /// True if the request is a transfer to a voter.
+    names_voter: bool,
+    /// Number of snapshots that the state machine had been restored from.
+    snapshots_installed: u64,
+    /// The only possible reply, if the request just reads the server's own store.
+    local_reply: Option<Reply>,
+}
+
+/// What a server knows about an entry that it has appended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Fate {
+    Undecided,
+    Committed,
+    /// The entry can never be committed.
+    Lost,
+    /// The leader's snapshot covers its index, so this server cannot tell whether it was committed.
+    Covered,
+}
+
+impl Tickets {
+    /// Returns the number of unanswered requests.
+    pub fn waiting(&self) -> usize {
+        self.open.len()
+    }
+
+    /// Notes a request that `node` is about to handle, at the time `now` on its clock. Returns the id for it.
+    pub fn open(
+        &mut self,
+        client: ClientId,
+        attempt: u64,
+        request: Request,
+        node: &Node,
+        now: Time,
+    ) -> RequestId {
+        self.last_id += 1;
+        let id = RequestId(self.last_id);
+        let arrival = Arrival::new(&request, node, now);
+        self.open.insert(id, Ticket { client, attempt, request, arrival, entry: None });
+        id
+    }
+
+    /// Notes which entry the core has appended for a request that it has just handled.
+    pub fn note_entry(&mut self, id: RequestId, raft: &Raft) {
+        let Some(ticket) = self.open.get_mut(&id) else { return };
+        let is_proposal =
+            matches!(ticket.request, Request::Execute(_) | Request::Change(_) | Request::Add(..));
+        let last = raft.log().last();
+        if is_proposal && last != ticket.arrival.last {
+            ticket.entry = Some((last, Fate::of(last, raft)));
+        }
+    }
+
+    /// Updates the fates of the entries. Call it after every step of the core, because a later one may compact the log.
+    pub fn note_commits(&mut self, raft: &Raft) {
+        if raft.commit() == self.commit {
+            return;
+        }
+        self.commit = raft.commit();
+
+        for (entry, fate) in self.open.values_mut().filter_map(|ticket| ticket.entry.as_mut()) {
+            if *fate == Fate::Undecided {
+                *fate = Fate::of(*entry, raft);
+            }
+        }
+    }
+
+    /// Removes and returns the ticket of a request that has got its reply. Returns `None` if it had one before.
+    pub fn close(&mut self, id: RequestId) -> Option<Ticket> {
+        self.open.remove(&id)
+    }
+
+    /// Returns whether a request has waited for as long as `node` may let it wait.
+    pub fn is_any_overdue(&self, node: &Node, now: Time) -> bool {
+        self.open.values().next().is_some_and(|oldest| oldest.has_timed_out(node, now))
+    }
+
+    /// Returns the waiting clients, each with its attempt.
+    pub fn into_clients(self) -> impl Iterator<Item = (ClientId, u64)> {
+        self.open.into_values().map(|ticket| (ticket.client, ticket.attempt))
+    }
+}
+
+impl Arrival {
+    fn new(request: &Request, node: &Node, now: Time) -> Arrival {
+        let raft = node.raft();
+        let successor = match raft.role() {
+            Role::Leader { transfer, .. } => *transfer,
+            _ => None,
+        };
+        let local_reply = match request {
+            Request::GetStale(key) => Some(Reply::Value(node.store().get(&key.0))),
+            Request::Export => Some(Reply::Store(Box::new(node.store().clone()))),
+            _ => None,
+        };
+
+        Arrival {
+            at: now,
+            last: raft.log().last(),
+            term: raft.term(),
+            is_leader: raft.is_leader(),
+            leader: raft.leader(),
+            successor,
+            is_busy: is_busy(request, node),
+            names_voter: matches!(request, Request::Transfer(to) if raft.membership().voters().contains(*to)),
+            snapshots_installed: node.counters().snapshots_installed,
+            local_reply,
+        }
+    }
+}
+
+/// Returns whether a server has a reason to refuse a request as busy.
+fn is_busy(request: &Request, node: &Node) -> bool {
+    let raft = node.raft();
+    let Some(reads) = raft.reads() else { return false };
+
+    match request {
+        Request::Execute(_) | Request::Get(_) => {
+            let uncommitted = raft.log().between(raft.commit(), raft.log().last().index);
+            let inherited = uncommitted.partition_point(|entry| entry.id.term < raft.term());
+            let backlog = (uncommitted.len() - inherited).max(reads.waiting.len());
+            backlog as u64 >= node.limits().uncommitted
+        }
+        Request::Change(_) | Request::Add(..) => {
+            raft.log().changes().any(|(index, _)| index > node.store().applied().index)
+        }
+        Request::GetStale(_) | Request::Export | Request::Transfer(_) => false,
+    }
+}
+
+impl Fate {
+    fn of(entry: LogId, raft: &Raft) -> Fate {
+        let log = raft.log();
+        if entry.index > raft.commit() {
+            // No log has an entry of an earlier term after one of a later term.
+            let is_overtaken = log.term_at(raft.commit()).is_some_and(|term| term > entry.term);
+            return if is_overtaken { Fate::Lost } else { Fate::Undecided };
+        }
+
+        match log.term_at(entry.index) {
+            Some(term) if term == entry.term => Fate::Committed,
+            None if log.base().term >= entry.term => Fate::Covered,
+            _ => Fate::Lost,
+        }
+    }
+}
+
+impl Ticket {
+    /// Checks the reply that `node` has just given, at the time `now` on its clock.
+    ///
+    /// # Errors
+    ///
+    /// Returns a sentence that says why the protocol cannot give this reply.
+    pub fn check(&self, reply: &Reply, node: &Node, now: Time) -> Result<(), String> {
+        self.check_reply(reply, node, now).map_err(|why| {
+            let server = node.raft().id();
+            let operation = operation_name(&self.request, node.raft());
+            let entry = self.entry.map_or(String::new(), |(entry, _)| format!(" (entry {entry})"));
+            format!("{server} answered `{operation}`{entry} with \"{}\", but {why}", describe(reply))
+        })
+    }
+
+    fn check_reply(&self, reply: &Reply, node: &Node, now: Time) -> Possible {
+        if let Some(expected) = &self.arrival.local_reply {
+            require(reply == expected, "its store held something else")?;
+            return if let Reply::Store(store) = reply { check_backup(store) } else { Ok(()) };
+        }
+        if self.arrival.is_busy && matches!(self.request, Request::Execute(_) | Request::Get(_)) {
+            return require(*reply == Reply::Busy, "it was at its limit of waiting requests");
+        }
+
+        match reply {
+            Reply::Done(id, applied) => self.check_done(*id, applied, node.store()),
+            Reply::Replaced => {
+                let is_lost = self.entry.is_some_and(|(_, fate)| fate == Fate::Lost);
+                require(is_lost, "the entry may be committed")
+            }
+            Reply::Unknown => {
+                let was_restored = node.counters().snapshots_installed > self.arrival.snapshots_installed;
+                let has_reason = self.has_timed_out(node, now) || (was_restored && self.entry.is_some());
+                require(has_reason, "the request has not timed out, and no snapshot covers it")
+            }
+            Reply::Value(_) => {
+                require(matches!(self.request, Request::Get(_)), "only a read returns a value")?;
+                require(self.arrival.is_leader, "it was not the leader")
+            }
+            Reply::Store(_) => Err("the client did not ask for the store"),
+            refusal => {
+                require(self.entry.is_none(), "it has appended the entry, which may take effect")?;
+                self.check_refusal(refusal, node)
+            }
+        }
+    }
+
+    /// Checks a reply that says that the request has not appended an entry.
+    fn check_refusal(&self, reply: &Reply, node: &Node) -> Possible {
+        let Arrival { is_leader, leader, successor, is_busy, names_voter, term, .. } = self.arrival;
+        let raft = node.raft();
+
+        match (reply, &self.request) {
+            (Reply::Busy, _) => require(is_busy, "it was below its limit of waiting requests"),
+            (Reply::NotLeader(named), _) if !is_leader => require(*named == leader, "it knew another leader"),
+            (Reply::NotLeader(named), Request::Get(_)) => {
+                let has_stepped_down = !raft.is_leader() || raft.term() > term;
+                let names_successor = successor.is_some() && *named == successor;
+                require(has_stepped_down || names_successor, "it still is the leader")
+            }
+            (Reply::NotLeader(_), _) => Err("it was the leader"),
+            _ if !is_leader => Err("it was not the leader"),
+            (Reply::Transferring(to), Request::Transfer(wanted)) => {
+                require(to == wanted, "the client asked for another server")?;
+                require(names_voter || *to == raft.id(), "that server is not a voter")
+            }
+            (Reply::Transferring(to), Request::Execute(_) | Request::Change(_) | Request::Add(..)) => {
+                require(successor == Some(*to), "no such transfer was in progress")
+            }
+            (Reply::NoPeer(server), Request::Transfer(wanted)) => {
+                require(server == wanted && !names_voter, "the client named a voter, or another server")
+            }
+            (
+                Reply::WasRemoved(server),
+                Request::Add(wanted, _) | Request::Change(Change::AddLearner(wanted)),
+            ) => require(server == wanted && node.store().is_removed(*server), "that server was not removed"),
+            // The judge checks the core's reason when it replays the journal.
+            (Reply::Refused(_), Request::Change(_) | Request::Add(..)) => Ok(()),
+            _ => Err("that is no reply to this kind of request"),
+        }
+    }
+
+    fn check_done(&self, id: LogId, applied: &Applied, store: &Store) -> Possible {
+        let Some((entry, fate)) = self.entry else { return Err("it appended no entry for the request") };
+        require(id == entry, "that is another request's entry")?;
+        require(fate != Fate::Lost, "another leader's entry was committed instead")?;
+        require(fate == Fate::Committed, "it does not know that the entry is committed")?;
+        require(store.applied().index >= entry.index, "it has not applied the entry")?;
+
+        match (&self.request, applied) {
+            (Request::Change(_) | Request::Add(..) | Request::Execute(Command::Prepare(_)), Applied::Nothing)
+            | (Request::Execute(Command::Note { .. }), Applied::AddressSet)
+            // Only the client knows whether it still waits for this command.
+            | (Request::Execute(Command::Execute { request: Some(_), .. }), Applied::Discarded) => Ok(()),
+            (Request::Execute(Command::Open), Applied::Opened(session)) => {
+                require(*session == SessionId(entry.index), "another entry opened that session")
+            }
+            (Request::Execute(Command::Execute { request: Some(request), .. }), Applied::Expired) => {
+                require(!store.is_open(request.session), "the session is open")
+            }
+            (Request::Execute(Command::Execute { request, operation }), Applied::Done { response, is_repeated }) => {
+                require(request.is_some() || !is_repeated, "only a session remembers responses")?;
+                check_response(operation, response, entry.index, *is_repeated)
+            }
+            _ => Err("that is the outcome of another kind of entry"),
+        }
+    }
+
+    fn has_timed_out(&self, node: &Node, now: Time) -> bool {
+        self.arrival.at.after(node.limits().wait) <= now
+    }
+}
+
+/// Checks the response to the operation in the entry at `index`.
+fn check_response(operation: &Operation, response: &Response, index: Index, is_repeated: bool) -> Possible {
+    match (response, operation) {
+        (Response::Done { revision, existed }, _) => {
+            let is_own_revision = if is_repeated { *revision < index } else { *revision == index };
+            require(is_own_revision, "its revision is that of another entry")?;
+
+            let Operation::CompareAndSwap { expected, .. } = operation else { return Ok(()) };
+            require(*existed == expected.is_some(), "the key did not have the expected value")
+        }
+        (Response::Mismatch { value }, Operation::CompareAndSwap { expected, .. }) => {
+            require(value != expected, "the value that it found is the expected one")
+        }
+        (Response::MismatchValueOmitted, Operation::CompareAndSwap { .. }) => {
+            require(is_repeated, "only a repeated response may omit the value")
+        }
+        _ => Err("only a compare-and-swap can find another value"),
+    }
+}
+
+/// Checks that the bytes which a real server sends for this store restore it.
+fn check_backup(store: &Store) -> Possible {
+    let restored = Store::restore(&store.snapshot()[..], &Store::default());
+    require(restored.is_ok_and(|(restored, _)| restored == *store), "its bytes do not restore that store")
+}
+
+fn require(holds: bool, otherwise: &'static str) -> Possible {
+    if holds { Ok(()) } else { Err(otherwise) }
+}
+
+/// Returns the name of a request in the HTTP API: its `op`, for a read with its consistency, or else its path.
+pub fn operation_name(request: &Request, raft: &Raft) -> &'static str {
+    match request {
+        Request::Execute(Command::Open) => "open",
+        Request::Execute(Command::Execute { operation, .. }) => match operation {
+            Operation::Put { .. } => "put",
+            Operation::Delete { .. } => "delete",
+            Operation::CompareAndSwap { .. } => "cas",
+        },
+        Request::Get(_) if raft.config().features().lease().is_some() => "get lease",
+        Request::Get(_) => "get linearizable",
+        Request::GetStale(_) => "get stale",
+        Request::Export => "snapshot",
+        Request::Add(..) | Request::Change(Change::AddLearner(_)) => "add-learner",
+        Request::Change(Change::Promote(_)) => "promote",
+        Request::Change(Change::Demote(_)) => "demote",
+        Request::Change(Change::Remove(_)) => "remove",
+        Request::Transfer(_) => "move-leader",
+        // The API has no way to ask for these.
+        Request::Execute(Command::Note { .. } | Command::Prepare(_)) | Request::Change(Change::To(_)) => {
+            "internal"
+        }
+    }
+}
+
+/// Returns a reply in a few words, without keys and values.
+fn describe(reply: &Reply) -> String {
+    match reply {
+        Reply::Done(entry, Applied::Expired) => format!("session expired at {entry}"),
+        Reply::Done(entry, _) => format!("done at {entry}"),
+        Reply::Value(Some(pair)) => format!("the value of revision {}", pair.revision),
+        Reply::Value(None) => "no such key".into(),
+        Reply::Store(store) => format!("the store at {}", store.applied()),
+        Reply::Transferring(to) => format!("transferring leadership to {to}"),
+        Reply::NotLeader(Some(leader)) => format!("not the leader, ask {leader}"),
+        Reply::NotLeader(None) => "not the leader".into(),
+        Reply::Refused(_) => "change refused".into(),
+        Reply::WasRemoved(server) => format!("{server} was removed"),
+        Reply::NoPeer(server) => format!("{server} is not a voter"),
+        Reply::Replaced => "not executed".into(),
+        Reply::Busy => "busy".into(),
+        Reply::Unknown => "outcome unknown".into(),
+    }
+}

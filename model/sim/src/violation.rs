@@ -1,0 +1,10 @@
+//! Wrong behaviour that only the simulator sees, because it is neither in the journals nor in the clients' history.
+
+/// Something that a correct server never does. The text says what happened, in one sentence.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Violation {
+    /// A server gave a reply that the protocol cannot give, or gave none in time.
+    Reply(String),
+    /// A snapshot arrived damaged, or a server sent one whose damage it had to notice.
+    Snapshot(String),
+}

@@ -1,0 +1,66 @@
+//! The replies that a request can get.
+
+use raftlab_core::{Config, DiskIo, Durable, Index, Input, LogId, NodeId, Span, Time, Timer, Timing, Voters};
+use raftlab_node::kv::{Applied, Command, Operation, Store};
+use raftlab_node::node::{Node, NodeInput, Reply, Request, Settings};
+use raftlab_sim::ClientId;
+use raftlab_sim::tickets::Tickets;
+
+const N1: NodeId = NodeId(1);
+const NOW: Time = Time(0);
+
+/// Lets the node's disk finish all writes, and returns the node's replies.
+fn settle(node: &mut Node) -> Vec<Reply> {
+    let mut replies = Vec::new();
+    loop {
+        let output = node.output();
+        replies.extend(output.replies.into_iter().map(|(_, reply)| reply));
+        let Some(batch) = output.batch else { return replies };
+        node.step(NOW, NodeInput::Core(batch.write(|_| Ok::<(), ()>(())).unwrap()));
+    }
+}
+
+fn sole_leader() -> Node {
+    let config = Config::new(N1, Voters::new([N1])).unwrap();
+    let timing = Timing::new(Span(100), Span(1000)).unwrap();
+    let settings = Settings { timing, seed: 1, disk_io: DiskIo::Parallel, compaction: None };
+    let mut node = Node::recover(config, Durable::default(), Store::default(), settings, NOW, None);
+    node.step(NOW, NodeInput::Core(Input::Timeout(Timer::Election)));
+    settle(&mut node);
+    node
+}
+
+#[test]
+fn a_committed_write_has_exactly_one_possible_reply() {
+    let mut node = sole_leader();
+    let mut tickets = Tickets::default();
+    let operation = Operation::Put { key: "x".into(), value: "1".into() };
+    let request = Request::Execute(Command::Execute { request: None, operation });
+    let id = tickets.open(ClientId(1), 1, request.clone(), &node, NOW);
+    node.step(NOW, NodeInput::Request(id, request));
+    tickets.note_entry(id, node.raft());
+
+    let reply = settle(&mut node).remove(0);
+    tickets.note_commits(node.raft());
+    let ticket = tickets.close(id).unwrap();
+    assert_eq!(ticket.check(&reply, &node, NOW), Ok(()));
+
+    let Reply::Done(entry, outcome) = reply else { panic!("the write has failed") };
+    let impossible = [
+        Reply::Done(LogId::new(entry.term, Index(1)), outcome),
+        Reply::Done(entry, Applied::Nothing),
+        Reply::Done(entry, Applied::Expired),
+        Reply::Value(None),
+        Reply::Store(Box::default()),
+        Reply::Transferring(N1),
+        Reply::NotLeader(None),
+        Reply::WasRemoved(N1),
+        Reply::NoPeer(N1),
+        Reply::Replaced,
+        Reply::Busy,
+        Reply::Unknown,
+    ];
+    for reply in impossible {
+        assert!(ticket.check(&reply, &node, NOW).is_err(), "{reply:?}");
+    }
+}

@@ -6,8 +6,8 @@ usage() {
     cat <<'END'
 Usage: run.sh ROUND [BUG...]
 
-  ROUND   1 or 2
-  BUG     number of a bug in README.md, 1 to 30; all if absent
+  ROUND   1, 2 or 3
+  BUG     number of a bug in README.md, 1 to 30, or 1 to 4 in round 3; all if absent
 
 The build takes about ten minutes, and each bug that nothing catches three more.
 END
@@ -18,11 +18,12 @@ here=$(cd "$(dirname "$0")" && pwd)
 source "$here/../common.sh"
 
 case ${1-} in --help | -h) usage; exit 0 ;; esac
-round=$(number ROUND "${1-}" 1 2)
+round=$(number ROUND "${1-}" 1 3)
+last=$((round == 3 ? 4 : 30))
 shift
 bugs=()
-for bug in "$@"; do bugs+=("$(number BUG "$bug" 1 30)"); done
-((${#bugs[@]})) || bugs=({1..30})
+for bug in "$@"; do bugs+=("$(number BUG "$bug" 1 "$last")"); done
+((${#bugs[@]})) || for ((bug = 1; bug <= last; bug++)); do bugs+=("$bug"); done
 
 root=$(cd "$here/../../.." && pwd)
 copy=$root/target/real-bugs/round-$round

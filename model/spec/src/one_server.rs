@@ -172,9 +172,9 @@ impl fmt::Display for Row {
         for extra in self.with {
             f.write_str(match extra {
                 Changes => " · changes",
-                Join => " · a new member",
+                Join => " · new member",
                 Snapshots => " · snapshots",
-                FastChunks => " stored at once",
+                FastChunks => " (fast)",
                 PreVote => " · pre-vote",
                 Queue => " · disk queue",
                 LongQueue => " · long queue",

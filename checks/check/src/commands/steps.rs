@@ -1,5 +1,7 @@
 //! `check steps`: holds one real server to the rules of a step, under every input.
 
+use std::fmt::Write;
+
 use raftlab_checker::catalogue::Tier;
 use raftlab_checker::search::{INTERRUPTED, Plan};
 use raftlab_cli::WriteOut;
@@ -7,7 +9,7 @@ use raftlab_cli::console::fit;
 use raftlab_cli::rundir::RunDir;
 use raftlab_core::Rule;
 use raftlab_explorer::Explorer;
-use raftlab_spec::one_server::{DEEP, OneServer, QUICK};
+use raftlab_spec::one_server::{Broken, DEEP, Event, Host, OneServer, QUICK};
 use raftlab_units::Failure;
 use raftlab_units::format::grouped;
 use raftlab_viewer::Verdict;
@@ -85,23 +87,19 @@ pub(super) fn search(
         let report = explorer.run().map_err(|error| Failure::internal(error.to_string()))?;
         let (verdict, states, seconds) =
             (report.verdict(), report.progress.states, report.progress.elapsed.as_secs_f64());
-        let (bounds, mut broken) = (row.to_string(), Vec::new());
-        let mut lines =
-            vec![format!("{} {bounds:62} {:>7} states\n", mark(verdict, console), grouped(states))];
+        let bounds = row.to_string();
+
+        let mut broken = Vec::new();
         if let Some(violation) = report.violations().next() {
-            lines.push(format!("key     {KEY}\n"));
-            for (at, (event, host)) in (1..).zip(model.replay(&violation.path)) {
-                lines.push(format!("{at:4}  {event}\n        {}\n", host.raft()));
-                lines.extend(
-                    host.broken.iter().map(|(name, statement)| format!("broken  `{name}`: {statement}\n")),
-                );
-                broken.extend(host.broken.iter().map(|(name, _)| name));
-            }
-            lines.extend(violation.message.iter().map(|message| format!("panic   {message}\n")));
+            let path = model.replay(&violation.path);
+            broken = path.last().map_or(Vec::new(), |(_, host)| host.broken.clone());
+            let text = describe_violation(&bounds, &path, &broken, violation.message.as_deref());
+            context.print(WriteOut::Table, &fit(&format!("{} {text}", mark(verdict, console))));
+        } else if !is_brief {
+            let line = format!("{} {bounds:63} {:>7} states\n", mark(verdict, console), grouped(states));
+            context.print(WriteOut::Table, &fit(&line));
         }
-        if !is_brief || verdict == Verdict::Violated {
-            context.print(WriteOut::Table, &fit(&lines.concat()));
-        }
+        let broken = broken.iter().map(|(name, _)| *name).collect();
         context.print(WriteOut::Simple, &format!("{verdict}\tsteps\t{row}\t{states}\t{seconds:.1}\n"));
         rows.push(RowReport { bounds, verdict, states, broken });
         if verdict == Verdict::Violated {
@@ -109,4 +107,27 @@ pub(super) fn search(
         }
     }
     Ok(rows)
+}
+
+/// Says what is wrong, and then shows the steps that lead to it.
+fn describe_violation(
+    bounds: &str,
+    path: &[(&Event, Host)],
+    broken: &[Broken],
+    panic: Option<&str>,
+) -> String {
+    let steps = path.len();
+    let mut lines = Vec::new();
+    for (name, statement) in broken {
+        lines.push(format!("`{name}` is broken in step {steps}: {statement}"));
+    }
+    lines.extend(panic.map(|message| format!("The core panics in step {steps}: {message}")));
+    let mut text = lines.join("\n  ");
+
+    let _ = writeln!(text, "\nbounds  {bounds}");
+    for (number, (event, host)) in (1..).zip(path) {
+        let _ = writeln!(text, "{number:4}  {event}\n        {}", host.raft());
+    }
+    let _ = writeln!(text, "key     {KEY}");
+    text
 }

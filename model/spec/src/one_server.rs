@@ -89,7 +89,8 @@ pub const QUICK: &[Row] = &[
     Row { voters: 3, terms: 2, entries: 1, with: &[Reads] },
     Row { voters: 5, terms: 1, entries: 1, with: &[Reads] },
     Row { voters: 3, terms: 1, entries: 3, with: &[LogReads] },
-    Row { voters: 3, terms: 2, entries: 1, with: SHIPPED },
+    Row { voters: 3, terms: 1, entries: 1, with: SHIPPED },
+    Row { voters: 2, terms: 2, entries: 1, with: SHIPPED },
     Row { voters: 3, terms: 2, entries: 2, with: &[Join] },
     Row { voters: 2, terms: 1, entries: 2, with: &[Join, Reads] },
     Row { voters: 1, terms: 2, entries: 2, with: &[Join, Snapshots, FastChunks] },
@@ -109,6 +110,7 @@ pub const DEEP: &[Row] = &[
     Row { voters: 2, terms: 1, entries: 2, with: &[Snapshots, LongQueue] },
     Row { voters: 1, terms: 2, entries: 2, with: &[Join, Snapshots] },
     Row { voters: 3, terms: 2, entries: 2, with: &[Reads] },
+    Row { voters: 3, terms: 2, entries: 1, with: SHIPPED },
     Row { voters: 3, terms: 1, entries: 2, with: &[Changes, Reads] },
 ];
 

@@ -105,7 +105,8 @@ pub fn buffered() -> Execution {
 /// Takes random walks without this rule until its property is violated. Returns the walk and the violation.
 pub fn broken(name: &str, seed: u64) -> (Execution, String) {
     let counterexample = gallery::named(name).expect("the gallery has it");
-    let model = RaftModel::new(counterexample.setup());
+    // Without a rule, the core may react to a message that is dead for a correct one.
+    let model = RaftModel::new(Setup { remove_dead: false, ..counterexample.setup() });
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     for _ in 0..100_000 {
         let mut execution = Execution::at(&model, model.initial());

@@ -96,11 +96,11 @@ fn count(line: &str, word: &str) -> u64 {
 
 #[test]
 fn random_runs_violate_nothing() {
-    let output = lab(&["random", "--seeds", "44", "--seed", "20", "--for", "5s"]);
+    let output = lab(&["random", "--seeds", "64", "--seed", "0", "--for", "5s"]);
     let text = all_output(&output);
     assert_eq!(output.status.code(), Some(0), "{text}");
-    assert!(text.starts_with("seed    20\n") && text.contains("44 runs, 3 of them twice"), "{text}");
-    assert!(text.trim_end().ends_with("--seed 20"), "{text}");
+    assert!(text.starts_with("seed    0\n") && text.contains("64 runs, 4 of them twice"), "{text}");
+    assert!(text.trim_end().ends_with("--seed 0"), "{text}");
     assert_eq!(text.matches(" runs").count(), 1, "the result is printed once: {text}");
     let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
     let (_, counts) = words.split_once(" faults ").unwrap();

@@ -2,7 +2,9 @@
 //!
 //! Each cluster has faults for a while, under load. Then everything is repaired, and the cluster must recover. The run is
 //! judged as any other. A failure is shrunk, and written as a scenario file that repeats it exactly.
+//! Each seed also tests the state machine alone: see [`store`].
 
+pub mod store;
 pub mod trial;
 
 use std::collections::BTreeMap;
@@ -109,7 +111,11 @@ pub fn random(args: &RandomArgs, common: &Common, console: &Console) -> Result<u
     };
     // After a failure, the counts would only push it off the screen.
     if let Some(failed) = failed {
-        save(failed, args, common, console)?;
+        if failed.1.property == store::PROPERTY {
+            print_mismatch(seed, &failed.1, console);
+        } else {
+            save(failed, args, common, console)?;
+        }
         console.print(&format!("{totals}\n"));
     } else {
         let [faults, requests, checked] = [&tally.faults, &tally.requests, &tally.properties].map(counts);
@@ -144,6 +150,11 @@ fn search(
                 |_| matches!(weakening, Weakening::HostBug(bug) if *bug != HostBug::WipedServerReturns),
             );
         }
+        if without.is_none()
+            && let Err(mismatch) = store::check(*seed)
+        {
+            return (Trial::of_store(mismatch), plan, false);
+        }
         let is_repeated = without.is_none() && seed.is_multiple_of(REPEATED);
         (Trial::of(&plan, is_repeated), plan, is_repeated)
     };
@@ -162,6 +173,15 @@ fn search(
         }
     }
     (tally, None)
+}
+
+/// Prints how the store differs from its model. No scenario is involved, so only the seed repeats it.
+fn print_mismatch(seed: u64, problem: &Problem, console: &Console) {
+    console.print(&format!("✗ {}: {} (seed {seed})\n", problem.property, problem.message));
+    console.print(&format!("repeat  raftlab random --seeds 1 --seed {seed}\n"));
+    for line in problem.details.iter().flat_map(|details| details.lines()) {
+        console.print(&format!("  {}\n", wrap_words(line, 4)));
+    }
 }
 
 /// Shrinks a plan that has failed, writes its scenario into a file, and prints the problem.

@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
+use raftlab_lab::random::store;
 use raftlab_lab::random::trial::{Trial, shrink};
 use raftlab_runner::report::Check;
 use raftlab_runner::{Report, Setup, Verdict, simulate};
@@ -22,6 +23,29 @@ fn without(rule: &str, plan: Plan) -> Plan {
 fn failing(rule: &str) -> Plan {
     let mut plans = (1..100).map(|seed| without(rule, plan(seed)));
     plans.find(|plan| Trial::of(plan, false).problem.is_some()).expect("a seed violates a property")
+}
+
+#[test]
+fn the_store_matches_its_model() {
+    for seed in 1..=300 {
+        assert_eq!(store::check(seed), Ok(()), "seed {seed}");
+    }
+}
+
+#[test]
+fn a_store_that_skips_long_commands_is_a_violation() {
+    let skip_long = |store: &mut raftlab_node::kv::Store, entry: &raftlab_core::Entry| {
+        let mut entry = entry.clone();
+        if matches!(&entry.payload, raftlab_core::Payload::Command(command) if command.0.len() > 32_000) {
+            entry.payload = raftlab_core::Payload::Noop;
+        }
+        store.apply(&entry)
+    };
+    let mismatch = (1..=50).find_map(|seed| store::check_with(seed, skip_long).err()).unwrap();
+
+    let problem = Trial::of_store(mismatch).problem.unwrap();
+    assert_eq!(problem.verdict, Verdict::Violated);
+    assert_eq!(problem.message, "wrong response");
 }
 
 /// Each kind of loss, in a cluster that gets that far.

@@ -9,6 +9,8 @@ use raftlab_runner::report::{Check, CheckResult, Replay, replay};
 use raftlab_runner::{Journals, Record, Report, Run, Setup, Verdict, simulate};
 use raftlab_scenario::plan::{LIVENESS, Plan};
 
+use super::store::{self, Mismatch};
+
 /// Maximum number of runs in which smaller plans are tried.
 const TRIES: usize = 300;
 
@@ -62,6 +64,13 @@ impl Trial {
         let (passed_us, operations) = (record.end_us, record.history.len() as u64);
         let problem = problem(record, &journals, played.last().unwrap_or(&LIVENESS)).or(differs);
         Trial { problem, passed_us, operations, faults, requests, properties: played.into_iter().collect() }
+    }
+
+    /// Returns the trial of a seed whose store differs from its model. Its plan is not played.
+    pub fn of_store(mismatch: Mismatch) -> Trial {
+        let problem =
+            Problem { details: Some(mismatch.details), ..violation(store::PROPERTY, mismatch.message) };
+        Trial { problem: Some(problem), ..Trial::default() }
     }
 }
 

@@ -1,0 +1,146 @@
+//! Applies a random log to the real state machine and to a simple model of it, and compares the two.
+//!
+//! Simulated clients use few keys, ordinary values and one or two commands at a time. This log has what they leave out.
+//! It needs no cluster, and has its own random numbers, so it does not affect the simulation of the same seed.
+
+mod load;
+mod model;
+
+use std::fmt::Debug;
+use std::panic::catch_unwind;
+
+use raftlab_core::{Entry, Index, LogId, Term};
+use raftlab_node::kv::{Applied, Store};
+use raftlab_node::peers::Peers;
+
+use self::load::{Load, SERVERS};
+use self::model::Model;
+
+/// Name of the property in a verdict.
+pub const PROPERTY: &str = "the store matches its model";
+
+/// Average number of entries between two snapshots.
+const ENTRIES_PER_SNAPSHOT: usize = 150;
+
+/// The first difference between the store and the model.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Mismatch {
+    /// What is wrong, in a few words.
+    pub message: String,
+    /// The entry or key, and what the store and the model have for it.
+    pub details: String,
+}
+
+/// Compares the store with the model on the log of a seed. Takes a few milliseconds.
+///
+/// # Errors
+///
+/// Returns the first response or state that differs. A panic of the store is also a mismatch.
+pub fn check(seed: u64) -> Result<(), Mismatch> {
+    check_with(seed, Store::apply)
+}
+
+/// Like [`check`], but applies entries with `apply`, so that a test can add a bug.
+///
+/// # Errors
+///
+/// As for [`check`].
+pub fn check_with(seed: u64, apply: fn(&mut Store, &Entry) -> Applied) -> Result<(), Mismatch> {
+    catch_unwind(|| play(seed, apply)).unwrap_or_else(|panic| {
+        let text = panic.downcast_ref::<String>().map(String::as_str);
+        let text = text.or(panic.downcast_ref::<&str>().copied());
+        Err(Mismatch { message: "a panic".into(), details: text.unwrap_or("no message").into() })
+    })
+}
+
+fn play(seed: u64, apply: fn(&mut Store, &Entry) -> Applied) -> Result<(), Mismatch> {
+    let mut load = Load::new(seed);
+    let mut store = Store::new(load.sessions_max, Peers::default());
+    let mut model = Model::new(load.sessions_max.get());
+    let mut older = (store.clone(), model.clone());
+
+    while let Some(step) = load.next(&model) {
+        let index = Index(model.applied.index.0 + 1);
+        let entry = Entry { id: LogId::new(Term(1 + index.0 / 100), index), payload: step.payload() };
+        let response = apply(&mut store, &entry);
+        let expected = model.apply(entry.id, &step);
+        compare("wrong response", &response, &expected, || format!("entry {index}, {step}"))?;
+
+        if load.one_in(ENTRIES_PER_SNAPSHOT) {
+            compare_state("wrong state", &store, &model, &load)?;
+            // A clone shares memory with the store, but must not change with it.
+            compare_state("a clone of the store has changed", &older.0, &older.1, &load)?;
+
+            let similar = if load.one_in(3) { &Store::default() } else { &older.0 };
+            store = round_trip(&store, similar, &model, &load)?;
+            if load.one_in(2) {
+                older = (store.clone(), model.clone());
+            }
+        }
+    }
+
+    compare_state("wrong state", &store, &model, &load)?;
+    round_trip(&store, &older.0, &model, &load).map(drop)
+}
+
+/// Writes a snapshot of `store`, and returns the store that is restored from it.
+fn round_trip(store: &Store, similar: &Store, model: &Model, load: &Load) -> Result<Store, Mismatch> {
+    const MESSAGE: &str = "wrong state after a snapshot";
+    let mismatch = |what: &str| Mismatch {
+        message: MESSAGE.into(),
+        details: format!("after entry {}: {what}", model.applied.index),
+    };
+
+    let snapshot = store.snapshot();
+    let (restored, _) =
+        Store::restore(snapshot.as_slice(), similar).map_err(|error| mismatch(&error.to_string()))?;
+    compare_state(MESSAGE, &restored, model, load)?;
+
+    // Kept responses and a prepared change cannot be read from outside.
+    if restored != *store {
+        return Err(mismatch(
+            "the restored store differs from the original in its sessions or its next member",
+        ));
+    }
+    Ok(restored)
+}
+
+/// Compares everything that can be read from the store.
+fn compare_state(message: &str, store: &Store, model: &Model, load: &Load) -> Result<(), Mismatch> {
+    let place = |what: &str| format!("after entry {}, {what}", model.applied.index);
+    compare(message, &store.applied(), &model.applied, || place("the last applied entry"))?;
+
+    for key in &load.keys {
+        let pair = store.get(&key.0);
+        compare(message, &pair.as_ref(), &model.pairs.get(key), || place(&format!("key {key:?}")))?;
+    }
+    compare(message, &store.len(), &model.pairs.len(), || place("the number of keys"))?;
+
+    for &session in model.sessions.keys() {
+        let question = || place(&format!("whether session {session} is open"));
+        compare(message, &store.is_open(session), &model.is_open(session), question)?;
+    }
+
+    for server in SERVERS {
+        let address = store.peers().get(server);
+        let question = || place(&format!("the address of {server}"));
+        compare(message, &address.as_ref(), &model.addresses.get(&server), question)?;
+
+        let question = || place(&format!("whether {server} was removed"));
+        compare(message, &store.is_removed(server), &model.removed.contains(&server), question)?;
+    }
+    Ok(())
+}
+
+fn compare<T: Debug + PartialEq>(
+    message: &str,
+    actual: &T,
+    expected: &T,
+    place: impl FnOnce() -> String,
+) -> Result<(), Mismatch> {
+    if actual == expected {
+        return Ok(());
+    }
+    let details = format!("{}\nstore: {actual:?}\nmodel: {expected:?}", place());
+    Err(Mismatch { message: message.into(), details })
+}

@@ -1,0 +1,251 @@
+//! The random log of a seed: unusual keys and values, and clients that retry, reorder and acknowledge late.
+
+use std::fmt;
+use std::num::NonZeroUsize;
+use std::sync::Arc;
+
+use raftlab_core::{NodeId, Payload, Request, Sequence, SessionId};
+use raftlab_node::kv::{Bytes, Command, MemberChange, Operation};
+use raftlab_node::peers::Address;
+use raftlab_node::wire::COMMAND_BYTES_MAX;
+use rand_chacha::ChaCha8Rng;
+use rand_chacha::rand_core::{RngCore, SeedableRng};
+
+use super::model::Model;
+
+/// Servers that the log names.
+pub const SERVERS: [NodeId; 4] = [NodeId(1), NodeId(2), NodeId(65), NodeId(u64::MAX)];
+
+/// Contents of a log entry, before it is encoded.
+#[derive(Clone)]
+pub enum Step {
+    Noop,
+    Configuration,
+    Command(Command),
+    /// A command without its last byte, which makes it invalid.
+    Truncated(Command),
+}
+
+pub struct Load {
+    pub sessions_max: NonZeroUsize,
+    /// Every key that the log may use.
+    pub keys: Vec<Bytes>,
+    values: Vec<Bytes>,
+    clients: Vec<Client>,
+    entries_left: usize,
+    /// Average number of entries between two new sessions.
+    entries_per_session: usize,
+    random: ChaCha8Rng,
+}
+
+struct Client {
+    session: SessionId,
+    /// Number of the first operation.
+    first: u64,
+    /// Operations in the order of their numbers. Some have not reached the log yet.
+    operations: Vec<Operation>,
+    /// Number of operations whose responses the client has acknowledged.
+    acknowledged: usize,
+    /// Maximum number of unacknowledged operations.
+    window: usize,
+}
+
+impl Load {
+    pub fn new(seed: u64) -> Load {
+        let mut load = Load {
+            sessions_max: NonZeroUsize::MIN,
+            keys: Vec::new(),
+            values: Vec::new(),
+            clients: Vec::new(),
+            entries_left: 0,
+            entries_per_session: 0,
+            random: ChaCha8Rng::seed_from_u64(seed),
+        };
+        load.sessions_max = NonZeroUsize::MIN.saturating_add(load.below(8));
+        load.entries_left = load.pick(&[300, 600, 600, 1_500]);
+        load.entries_per_session = load.pick(&[10, 100, 2_000]);
+
+        // Large stores are slow, so only some seeds have one. Its snapshot takes several pieces.
+        let (keys, value_bits) = load.pick(&[(2, 9), (4, 16), (8, 9), (8, 12), (24, 16), (300, 8)]);
+        let key_bits = if keys <= 8 { value_bits.min(12) } else { 8 };
+        load.keys = load.strings(keys, key_bits);
+        load.values = load.strings(16, value_bits);
+        if value_bits == 16 {
+            let longest = COMMAND_BYTES_MAX - load.below(64);
+            load.values.push(Bytes(vec![0xff; longest].into()));
+        }
+        load
+    }
+
+    /// Returns the next entry of the log, or `None` at its end.
+    pub fn next(&mut self, model: &Model) -> Option<Step> {
+        self.entries_left = self.entries_left.checked_sub(1)?;
+
+        let latest = SessionId(model.applied.index);
+        if model.is_open(latest) {
+            self.add_client(latest);
+        }
+        if self.clients.is_empty() || self.one_in(self.entries_per_session) {
+            return Some(Step::Command(Command::Open));
+        }
+
+        Some(match self.below(20) {
+            0 | 1 => self.without_client(model),
+            2 => Step::Command(Command::Execute { request: None, operation: self.operation(model) }),
+            _ => Step::Command(self.in_session(model)),
+        })
+    }
+
+    pub fn one_in(&mut self, count: usize) -> bool {
+        self.below(count) == 0
+    }
+
+    fn below(&mut self, limit: usize) -> usize {
+        self.random.next_u32() as usize % limit
+    }
+
+    fn pick<T: Clone>(&mut self, choices: &[T]) -> T {
+        choices[self.below(choices.len())].clone()
+    }
+
+    /// Returns the empty string and `count` others, of lengths around the powers of two up to `2^bits`. Many are
+    /// prefixes of each other, or differ in one bit.
+    fn strings(&mut self, count: usize, bits: usize) -> Vec<Bytes> {
+        let mut stem = vec![self.pick(&[0, b'a', 0xff]); (1 << bits) + 1];
+        if self.one_in(2) {
+            self.random.fill_bytes(&mut stem);
+        }
+
+        let mut strings = vec![Bytes::from("")];
+        for _ in 0..count {
+            let power = 1 << self.below(bits + 1);
+            let length = if self.one_in(4) { self.below(power) } else { power - 1 + self.below(3) };
+            let mut string = stem[..length].to_vec();
+            if length > 0 && self.one_in(2) {
+                let anywhere = self.below(length);
+                string[self.pick(&[anywhere, length - 1])] ^= 1 << self.below(8);
+            }
+            strings.push(Bytes(string.into()));
+        }
+        strings
+    }
+
+    fn add_client(&mut self, session: SessionId) {
+        let first = self.pick(&[0, 1, 1, (1 << 16) - 20, (1 << 32) - 20, u64::MAX - 10_000]);
+        let window = self.pick(&[1, 2, 8, 40, 150, 1_000, 1_000]);
+        self.clients.push(Client { session, first, operations: Vec::new(), acknowledged: 0, window });
+    }
+
+    /// Returns a new command or a retry. Its session may have expired.
+    fn in_session(&mut self, model: &Model) -> Command {
+        // Prefer the latest clients, so that they fill their windows.
+        let count = self.clients.len();
+        let recent = self.pick(&[1, 1, 3, count]).min(count);
+        let chosen = count - 1 - self.below(recent);
+
+        let is_new = self.clients[chosen].operations.is_empty() || !self.one_in(3);
+        if is_new {
+            // Of two new commands, the first is delayed: it reaches the log only as a retry.
+            for _ in 0..self.pick(&[1, 1, 1, 2]) {
+                let operation = self.operation(model);
+                self.clients[chosen].operations.push(operation);
+            }
+        }
+
+        let Client { session, first, acknowledged, window, .. } = self.clients[chosen];
+        let sent = self.clients[chosen].operations.len();
+        let mut acknowledged = acknowledged.max(sent.saturating_sub(window));
+        if self.one_in(4 * window) {
+            acknowledged += self.below(sent - acknowledged);
+        }
+        self.clients[chosen].acknowledged = acknowledged;
+
+        let position = match self.below(8) {
+            _ if is_new => sent - 1,
+            0 => acknowledged,
+            1 => self.below(sent),
+            _ => acknowledged + self.below(sent - acknowledged),
+        };
+        // A delayed copy carries an old acknowledgment.
+        let unanswered = if self.one_in(8) { self.below(acknowledged + 1) } else { acknowledged };
+
+        let request = Request {
+            session,
+            sequence: Sequence(first + position as u64),
+            unanswered: Sequence(first + unanswered as u64),
+        };
+        Command::Execute {
+            request: Some(request),
+            operation: self.clients[chosen].operations[position].clone(),
+        }
+    }
+
+    fn operation(&mut self, model: &Model) -> Operation {
+        let position = self.below(self.keys.len());
+        let key = self.keys[position].clone();
+        match self.below(8) {
+            0 => Operation::Delete { key },
+            1..=3 => Operation::Put { key, value: self.value() },
+            _ => {
+                let current = model.pairs.get(&key).map(|pair| pair.value.clone());
+                let expected = if self.one_in(2) { current } else { self.value_or_none() };
+                Operation::CompareAndSwap { key, expected, value: self.value_or_none() }
+            }
+        }
+    }
+
+    fn value(&mut self) -> Bytes {
+        let position = self.below(self.values.len());
+        self.values[position].clone()
+    }
+
+    fn value_or_none(&mut self) -> Option<Bytes> {
+        (!self.one_in(5)).then(|| self.value())
+    }
+
+    /// Returns an entry that no client waits for. Prepared changes and configurations meet by chance.
+    fn without_client(&mut self, model: &Model) -> Step {
+        let server = self.pick(&SERVERS);
+        match self.below(8) {
+            0 => Step::Noop,
+            1 => Step::Truncated(Command::Execute { request: None, operation: self.operation(model) }),
+            2 => Step::Command(Command::Note { server, address: self.address() }),
+            3 => Step::Command(Command::Prepare(MemberChange::Add(server, self.address()))),
+            4 => Step::Command(Command::Prepare(MemberChange::Remove(server))),
+            _ => Step::Configuration,
+        }
+    }
+
+    fn address(&mut self) -> Address {
+        let [peer, http] = [(); 2].map(|()| {
+            let text = self.pick(&["127.0.0.1:7001", "[::1]:65535", "raft.example:1"]);
+            text.parse().expect("the address is valid")
+        });
+        Address { peer, http: self.one_in(2).then_some(http) }
+    }
+}
+
+impl Step {
+    pub fn payload(&self) -> Payload {
+        match self {
+            Step::Noop => Payload::Noop,
+            Step::Configuration => Payload::Membership(Arc::default()),
+            Step::Command(command) => Payload::Command(command.encode()),
+            Step::Truncated(command) => {
+                let whole = command.encode().0;
+                Payload::Command(raftlab_core::Command(whole[..whole.len() - 1].into()))
+            }
+        }
+    }
+}
+
+impl fmt::Display for Step {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Step::Noop => f.write_str("a no-op"),
+            Step::Configuration => f.write_str("a configuration"),
+            Step::Command(command) => write!(f, "{command}"),
+            Step::Truncated(command) => write!(f, "{command}, without its last byte"),
+        }
+    }
+}

@@ -1,0 +1,143 @@
+//! What the store should do, written as simply as possible. The model encodes nothing, and forgets no response.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use raftlab_core::{LogId, NodeId, Request, Sequence, SessionId};
+use raftlab_node::kv::{Applied, Bytes, Command, MemberChange, Operation, Pair, Response};
+use raftlab_node::peers::Address;
+
+use super::load::Step;
+
+/// Length of the longest value in a repeated response. Clients can see this limit, so the model states it itself.
+const REPEATED_BYTES_MAX: usize = 128;
+
+#[derive(Clone, Default)]
+pub struct Model {
+    pub applied: LogId,
+    pub pairs: BTreeMap<Bytes, Pair>,
+    pub addresses: BTreeMap<NodeId, Address>,
+    pub removed: BTreeSet<NodeId>,
+    /// Every session that was ever opened, with its lowest unacknowledged number.
+    pub sessions: BTreeMap<SessionId, Sequence>,
+    sessions_max: usize,
+    /// Open sessions without a command, oldest first.
+    unused: Vec<SessionId>,
+    /// The other open sessions, least recently used first.
+    used: Vec<SessionId>,
+    responses: BTreeMap<(SessionId, Sequence), Response>,
+    prepared: Option<MemberChange>,
+}
+
+impl Model {
+    pub fn new(sessions_max: usize) -> Model {
+        Model { sessions_max, ..Model::default() }
+    }
+
+    pub fn is_open(&self, session: SessionId) -> bool {
+        self.used.contains(&session) || self.unused.contains(&session)
+    }
+
+    pub fn apply(&mut self, id: LogId, step: &Step) -> Applied {
+        self.applied = id;
+        let prepared = self.prepared.take();
+
+        match step.clone() {
+            Step::Noop => Applied::Nothing,
+            Step::Truncated(_) => Applied::Invalid,
+            Step::Configuration => {
+                match prepared {
+                    Some(MemberChange::Add(server, address)) => self.set_address(server, address),
+                    Some(MemberChange::Remove(server)) => _ = self.removed.insert(server),
+                    None => {}
+                }
+                Applied::Nothing
+            }
+            Step::Command(Command::Prepare(change)) => {
+                self.prepared = Some(change);
+                Applied::Nothing
+            }
+            Step::Command(Command::Note { server, address }) => {
+                self.set_address(server, address);
+                Applied::AddressSet
+            }
+            Step::Command(Command::Open) => self.open(),
+            Step::Command(Command::Execute { request: None, operation }) => {
+                Applied::Done { response: self.execute(operation), is_repeated: false }
+            }
+            Step::Command(Command::Execute { request: Some(request), operation }) => {
+                self.execute_once(request, operation)
+            }
+        }
+    }
+
+    /// An address without a client port keeps the old one.
+    fn set_address(&mut self, server: NodeId, mut address: Address) {
+        if let (None, Some(old)) = (&address.http, self.addresses.get(&server)) {
+            address.http.clone_from(&old.http);
+        }
+        self.addresses.insert(server, address);
+    }
+
+    fn open(&mut self) -> Applied {
+        if self.used.len() + self.unused.len() == self.sessions_max {
+            let is_half_unused = 2 * self.unused.len() >= self.sessions_max;
+            let candidates = if is_half_unused { &mut self.unused } else { &mut self.used };
+            candidates.remove(0);
+        }
+
+        let session = SessionId(self.applied.index);
+        self.unused.push(session);
+        self.sessions.insert(session, Sequence(0));
+        Applied::Opened(session)
+    }
+
+    fn execute_once(&mut self, request: Request, operation: Operation) -> Applied {
+        let Request { session, sequence, unanswered } = request;
+        if !self.is_open(session) {
+            return Applied::Expired;
+        }
+        self.unused.retain(|other| *other != session);
+        self.used.retain(|other| *other != session);
+        self.used.push(session);
+
+        // A command cannot acknowledge its own response.
+        let acknowledged_below = self.sessions[&session].max(unanswered.min(sequence));
+        self.sessions.insert(session, acknowledged_below);
+        if sequence < acknowledged_below {
+            return Applied::Discarded;
+        }
+
+        match self.responses.get(&(session, sequence)) {
+            Some(Response::Mismatch { value: Some(value) }) if value.0.len() > REPEATED_BYTES_MAX => {
+                Applied::Done { response: Response::MismatchValueOmitted, is_repeated: true }
+            }
+            Some(response) => Applied::Done { response: response.clone(), is_repeated: true },
+            None => {
+                let response = self.execute(operation);
+                self.responses.insert((session, sequence), response.clone());
+                Applied::Done { response, is_repeated: false }
+            }
+        }
+    }
+
+    fn execute(&mut self, operation: Operation) -> Response {
+        let (key, value) = match operation {
+            Operation::Put { key, value } => (key, Some(value)),
+            Operation::Delete { key } => (key, None),
+            Operation::CompareAndSwap { key, expected, value } => {
+                let current = self.pairs.get(&key).map(|pair| pair.value.clone());
+                if current != expected {
+                    return Response::Mismatch { value: current };
+                }
+                (key, value)
+            }
+        };
+
+        let revision = self.applied.index;
+        let existed = self.pairs.remove(&key).is_some();
+        if let Some(value) = value {
+            self.pairs.insert(key, Pair { value, revision });
+        }
+        Response::Done { revision, existed }
+    }
+}

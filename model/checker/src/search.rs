@@ -97,7 +97,7 @@ pub enum Assumption {
     DroppedMessages,
     /// A follower's events can wait for its disk. Tested for each event, but not for several during one write.
     EventsWait,
-    /// It does no harm to add a removed server again. Not tested.
+    /// Adding a removed server again does no harm. Not tested.
     NoReturn,
     /// It makes no difference that a leader's retry timers for all followers fire together. Not tested.
     RetriesTogether,

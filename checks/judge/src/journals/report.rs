@@ -56,9 +56,9 @@ pub struct ReplayFinding {
     pub position: Option<Position>,
     /// Violated property, if there is one.
     pub property: Option<&'static str>,
-    /// What is wrong, in one [brief] sentence.
+    /// Description of the problem, in one [brief] sentence.
     pub message: String,
-    /// What the server was doing, such as "on start", if that is known.
+    /// Activity of the server, such as "on start", if that is known.
     pub event: Option<String>,
 }
 

@@ -25,7 +25,7 @@ const ENTRIES_PER_SNAPSHOT: usize = 150;
 /// The first difference between the store and the model.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mismatch {
-    /// What is wrong, in a few words.
+    /// The problem, in a few words.
     pub message: String,
     /// The entry or key, and what the store and the model have for it.
     pub details: String,

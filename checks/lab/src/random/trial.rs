@@ -19,7 +19,7 @@ const TRIES: usize = 300;
 pub struct Problem {
     /// Name of the violated property, or of the check that failed.
     pub property: String,
-    /// What is wrong, in one sentence.
+    /// The problem, in one sentence.
     pub message: String,
     /// Further details, such as the place in the journals.
     pub details: Option<String>,

@@ -1,4 +1,4 @@
-//! What the store should do, written as simply as possible. The model encodes nothing, and forgets no response.
+//! Reference model of the store, written as simply as possible. The model encodes nothing, and forgets no response.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -130,6 +130,13 @@ impl Raft {
         self.log.replace_after(last.min(self.log.last().index), &[]);
     }
 
+    /// Lets a leader go on as if it had finished this many more rounds of heartbeats. Does nothing during a round.
+    pub fn skip_rounds(&mut self, count: u64) {
+        if let Some(reads) = self.reads_mut().filter(|reads| reads.open.is_none()) {
+            reads.round.0 += count;
+        }
+    }
+
     /// Treats the whole log as committed, like a faulty server that applies everything it finds on its disk.
     pub fn assume_committed(&mut self) {
         self.commit = self.log.last().index;

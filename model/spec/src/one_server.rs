@@ -8,12 +8,15 @@
 
 mod host;
 mod inputs;
+mod lease;
 mod symmetry;
 
 use std::fmt;
 use std::sync::Arc;
 
-use raftlab_core::{Config, Entry, Features, Input, Limits, NodeId, ReadId, ReadMode, Role, Rule, Voters};
+use raftlab_core::{
+    Config, Entry, Features, Input, Lease, Limits, NodeId, ReadId, ReadMode, Role, Rule, Span, Voters,
+};
 use raftlab_explorer::{Explorer, Plain, explore_model};
 use stateright::{Model, Property};
 
@@ -25,6 +28,11 @@ const ME: NodeId = NodeId(1);
 const READS_MAX: u64 = 2;
 /// Highest round of heartbeats in a term.
 const ROUNDS_MAX: u64 = 2;
+/// Distance between numbers that look equal if they are cut to 32 bits or fewer, or are used to select a bit.
+const FAR: u64 = 1 << 32;
+/// Lease with which a server starts, and a shorter one with which it can restart.
+const LEASES: [Lease; 2] =
+    [Lease { promise: Span(4), drift: Span(1) }, Lease { promise: Span(2), drift: Span(1) }];
 
 /// Bounds of one search.
 #[derive(Clone, Copy, Debug)]
@@ -46,6 +54,8 @@ pub enum Extra {
     Changes,
     /// One more server can join, and the server under test can leave. That is a part of [`Changes`], and much cheaper.
     Join,
+    /// Two more servers can join, and an operator can ask for any configuration. The server gets none from a leader.
+    AnyRequest,
     /// Compaction, and snapshots of two chunks.
     Snapshots,
     /// Each chunk is stored before the next input arrives. This narrows [`Snapshots`].
@@ -61,12 +71,17 @@ pub enum Extra {
     Reads,
     /// Reads through the log.
     LogReads,
+    /// Leases, with a clock that moves once, promises of three lengths, transfers, and restarts with other settings.
+    Leases,
+    /// Ids that are 2^32 apart. Terms and rounds can also jump by that much, once.
+    LargeNumbers,
     /// The default [`Limits`]. Otherwise a window has room for two entries, and never grows.
     DefaultLimits,
 }
 
 use Extra::{
-    Changes, DefaultLimits, FastChunks, Join, LogReads, LongQueue, PreVote, Queue, Reads, Snapshots,
+    AnyRequest, Changes, DefaultLimits, FastChunks, Join, LargeNumbers, Leases, LogReads, LongQueue, PreVote,
+    Queue, Reads, Snapshots,
 };
 
 /// The settings with which `raftlab-server` starts if it gets no options.
@@ -94,6 +109,11 @@ pub const QUICK: &[Row] = &[
     Row { voters: 3, terms: 2, entries: 2, with: &[Join] },
     Row { voters: 2, terms: 1, entries: 2, with: &[Join, Reads] },
     Row { voters: 1, terms: 2, entries: 2, with: &[Join, Snapshots, FastChunks] },
+    Row { voters: 1, terms: 1, entries: 3, with: &[AnyRequest] },
+    Row { voters: 3, terms: 1, entries: 1, with: &[Reads, Leases] },
+    Row { voters: 2, terms: 2, entries: 1, with: &[Reads, Leases] },
+    Row { voters: 2, terms: 1, entries: 1, with: &[Join, Reads, Leases] },
+    Row { voters: 5, terms: 1, entries: 1, with: &[Reads, LargeNumbers] },
 ];
 
 /// The rows of the deep tier.
@@ -112,6 +132,8 @@ pub const DEEP: &[Row] = &[
     Row { voters: 3, terms: 2, entries: 2, with: &[Reads] },
     Row { voters: 3, terms: 2, entries: 1, with: SHIPPED },
     Row { voters: 3, terms: 1, entries: 2, with: &[Changes, Reads] },
+    // With two entries, a round of heartbeats can follow a change.
+    Row { voters: 2, terms: 1, entries: 2, with: &[Join, Reads, Leases] },
 ];
 
 /// One server as a model. An action is the index of an event.
@@ -128,10 +150,17 @@ impl Row {
     ///
     /// Panics if the row has no voter.
     pub fn config(&self) -> Config {
+        let reads = if self.has(Leases) {
+            ReadMode::Lease(LEASES[0])
+        } else if self.has(LogReads) {
+            ReadMode::Log
+        } else {
+            ReadMode::Index
+        };
         let features = Features {
             pre_vote: self.has(PreVote),
             check_quorum: self.has(PreVote),
-            reads: if self.has(LogReads) { ReadMode::Log } else { ReadMode::Index },
+            reads,
             ..Features::default()
         };
 
@@ -144,9 +173,19 @@ impl Row {
         };
         let limits = if self.has(DefaultLimits) { Limits::default() } else { small };
 
-        let config =
-            Config::new(ME, Voters::new((1..=self.voters).map(NodeId))).expect("the row has a voter");
+        let config = Config::new(ME, Voters::new(self.initial_voters())).expect("the row has a voter");
         config.with(features).with_limits(limits).expect("the limits are valid")
+    }
+
+    fn initial_voters(&self) -> impl Iterator<Item = NodeId> + use<> {
+        let distance = if self.has(LargeNumbers) { FAR } else { 1 };
+        (0..self.voters).map(move |position| NodeId(ME.0 + position * distance))
+    }
+
+    /// Returns the numbers up to `max`. With large numbers, also returns those that follow a jump.
+    fn numbers(&self, max: u64) -> impl Iterator<Item = u64> + use<> {
+        let after_jump = self.has(LargeNumbers).then_some(FAR..=FAR + max);
+        (0..=max).chain(after_jump.into_iter().flatten())
     }
 
     /// Returns the server that can join, if the row has one.
@@ -175,6 +214,9 @@ impl fmt::Display for Row {
             f.write_str(match extra {
                 Changes => " · changes",
                 Join => " · new member",
+                AnyRequest => " · any requested configuration",
+                Leases => " · leases",
+                LargeNumbers => " · large numbers",
                 Snapshots => " · snapshots",
                 FastChunks => " (fast)",
                 PreVote => " · pre-vote",
@@ -246,7 +288,8 @@ impl Model for OneServer {
 
         for (action, event) in self.events.iter().enumerate() {
             let is_possible = match event {
-                Event::Sync | Event::Crash { .. } => true,
+                Event::Sync | Event::Crash { .. } | Event::RestartWith(_) => true,
+                Event::Wait | Event::SkipRounds => takes_input,
                 Event::Store | Event::FailToStore => !waits_for_write,
                 Event::Input(Input::Receive { from, .. }) => takes_input && !twins.contains(from),
                 Event::Input(Input::Read(id)) => takes_input && Some(*id) == unused_read_id(host),
@@ -265,9 +308,9 @@ impl Model for OneServer {
     fn within_boundary(&self, host: &Host) -> bool {
         let raft = host.raft();
         let round = raft.reads().map_or(0, |reads| reads.round.0);
-        let is_small = raft.term().0 <= self.row.terms
+        let is_small = self.row.numbers(self.row.terms).any(|term| term == raft.term().0)
             && raft.log().last().index.0 <= self.row.entries
-            && round <= ROUNDS_MAX;
+            && self.row.numbers(ROUNDS_MAX).any(|number| number == round);
         !host.broken.is_empty() || is_small && host.is_queue_within(self.row.queue())
     }
 

@@ -16,6 +16,7 @@ pub use self::log::ConfigScan;
 use self::log::{LogView, Slot};
 use self::message::Note;
 pub use self::rule::RULES;
+use self::rule::Words;
 
 /// Each rule as a constant, and the trait through which the rules read a step.
 #[allow(clippy::all, clippy::pedantic, reason = "generated code")]
@@ -214,6 +215,12 @@ impl<'a> Step<'a> {
         let first_changed = compared.find(|&index| self.log.slot(index) != self.log_after.slot(index));
         first_changed.map_or(end, |index| index - 1)
     }
+}
+
+/// Returns the voters of the latest configuration in a server's log or snapshot.
+pub(crate) fn latest_voters(raft: &Raft) -> Vec<NodeId> {
+    let step = &Step::between(raft, raft);
+    step.voters(step.config()).flatten().collect()
 }
 
 /// Returns the numbers above `low`, up to and including `high`.

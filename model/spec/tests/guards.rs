@@ -4,6 +4,19 @@ use raftlab_core::Rule;
 use raftlab_spec::RULES;
 use raftlab_spec::one_server::{Extra, OneServer, QUICK, Row};
 
+/// The core's guards for leases, each with the rule that needs it.
+const LEASE_GUARDS: [(&str, &str); 9] = [
+    ("lease-within-drift", "lease-within-promises"),
+    ("lease-as-promised", "lease-within-promises"),
+    ("lease-from-sending", "lease-within-promises"),
+    ("lease-of-confirmed-round", "lease-within-promises"),
+    ("promise-binds-votes", "promise-is-kept"),
+    ("promise-outlives-term", "promise-is-kept"),
+    ("promise-outlives-restart", "promise-is-kept"),
+    ("promise-outlives-settings", "promise-is-kept"),
+    ("transfer-ends-lease", "transfer-ends-lease"),
+];
+
 /// Returns what the default rows find broken without a guard. Rows that lack its feature are skipped, to save time.
 fn broken_without(guard: Rule) -> Option<Vec<&'static str>> {
     let needs = match guard {
@@ -12,6 +25,7 @@ fn broken_without(guard: Rule) -> Option<Vec<&'static str>> {
         | Rule::NewRoundForEachRead
         | Rule::ReadAfterOwnCommit
         | Rule::ReadConfirmsLeadership => &[Extra::Reads],
+        _ if LEASE_GUARDS.iter().any(|(name, _)| *name == guard.name()) => &[Extra::Reads, Extra::Leases],
         Rule::PreVotesAreNoVotes => &[Extra::PreVote],
         Rule::SnapshotHoldsConfig => &[Extra::Changes, Extra::Snapshots],
         _ if guard >= Rule::SnapshotUpToItsEnd => &[Extra::Snapshots],
@@ -29,11 +43,12 @@ fn broken_without(guard: Rule) -> Option<Vec<&'static str>> {
 #[test]
 fn without_a_guard_its_rule_is_broken() {
     let guarded = RULES.iter().flat_map(|rule| rule.guards.iter().map(|guard| (*guard, rule.name)));
-    let missed =
-        guarded.chain([("applied-entries-skipped", "apply-in-order")]).filter_map(|(guard, rule)| {
-            let broken = broken_without(Rule::named(guard).expect(guard));
-            (!broken.iter().flatten().any(|name| *name == rule)).then_some((guard, broken))
-        });
+    let guarded = guarded.chain([("applied-entries-skipped", "apply-in-order")]).chain(LEASE_GUARDS);
+    let missed = guarded.filter_map(|(guard, rule)| {
+        let broken = broken_without(Rule::named(guard).expect(guard));
+        (!broken.iter().flatten().any(|name| *name == rule)).then_some((guard, broken))
+    });
+
     // Without these guards, something else breaks in fewer steps. No name stands for a panic of the core.
     let sooner = [
         ("last-term-of-snapshot", vec!["up-to-date-log"]),

@@ -28,8 +28,8 @@ const MEANING: &str = "the rules are proved for any number of servers, terms and
 code    obeys the rules within the local bounds of `check steps`, and is not itself proved
 trusts  the solver, the assumptions in model/spec/PROOF.md, the translation of the rules and of the core's state, and that \
 a state machine can read back the bytes that it has saved
-reads   the rules for ReadIndex are only checked against the code, and not proved to suffice
-absent  leases and liveness are not covered";
+reads   the rules for ReadIndex and leases are only checked against the code, and not proved to suffice
+absent  liveness is not covered";
 
 /// Proves the theorems, or shows where that fails without a rule.
 pub(super) fn prove(args: &ProveArgs, context: &Context) -> Result<u8, Failure> {

@@ -56,10 +56,10 @@ pub(super) fn steps(args: &StepsArgs, context: &Context) -> Result<u8, Failure> 
         }
         Verdict::Verified => {
             "one server obeys the rules of a step within these bounds. `check prove` shows that the rules suffice for a \
-             cluster of any size. The rules for ReadIndex are only checked, and not proved to suffice. Leases and liveness \
-             are not covered"
+             cluster of any size. The rules for ReadIndex and leases are only checked, and not proved to suffice. \
+             Liveness is not covered"
         }
-        Verdict::Violated => "a step breaks a rule of model/spec/RULES.md, or a premise about the disk",
+        Verdict::Violated => "a step breaks a rule that checks/PROPERTIES.md lists under Beyond bounds",
         _ => verdict.explanation(),
     };
     context

@@ -9,11 +9,17 @@ use std::fmt;
 use std::sync::Arc;
 
 use raftlab_core::{
-    Apply, Batch, Body, Chunk, Config, Driver, Durable, Effects, Entry, Index, Input, Membership, Message,
-    Names, NodeId, Options, Output, Payload, Raft, ReadAt, Role, Snapshot, Stored, Time, Timer, Write,
+    Apply, Batch, Body, Chunk, Config, Driver, Durable, Effects, Entry, Features, Index, Input, Membership,
+    Message, Names, NodeId, Options, Output, Payload, Raft, ReadAt, ReadMode, Role, Snapshot, Stored, Time,
+    Timer, Write,
 };
 
+use super::FAR;
+use super::lease::{LeaseHistory, LeaseStep};
 use crate::step::Step;
+
+/// Time after [`Event::Wait`]. A lease that was earned at time 0 has just ended then.
+const LATER: Time = Time(3);
 
 /// The name and the statement of a rule or premise.
 pub type Broken = (&'static str, &'static str);
@@ -67,6 +73,12 @@ pub enum Event {
         /// True if the state machine is durable by itself.
         keeps_applied: bool,
     },
+    /// The server crashes, loses its unfinished batch, and restarts with another way to read.
+    RestartWith(ReadMode),
+    /// A leader's clock moves on.
+    Wait,
+    /// A leader finishes 2^32 rounds of heartbeats.
+    SkipRounds,
 }
 
 /// A server, its disk and its state machine.
@@ -81,6 +93,8 @@ pub struct Host {
     applied: Index,
     /// Number of steps whose effects wait behind the batch, without those of a leader that only write.
     queued: usize,
+    now: Time,
+    leases: LeaseHistory,
     /// Rules and premises that the last event has broken.
     pub broken: Vec<Broken>,
 }
@@ -124,6 +138,8 @@ impl Host {
             chunks: Vec::new(),
             applied,
             queued: 0,
+            now: Time(0),
+            leases: LeaseHistory::default(),
             broken: Vec::new(),
         };
 
@@ -215,7 +231,18 @@ impl Host {
         let mut next = Host { broken: Vec::new(), ..self.clone() };
         let mut confirmed_records = 0;
         let input = match event {
-            Event::Crash { written, keeps_applied } => return self.crash(*written, *keeps_applied),
+            Event::Crash { written, keeps_applied } => {
+                return self.crash(&self.config, *written, *keeps_applied);
+            }
+            Event::RestartWith(reads) => {
+                let features = Features { reads: *reads, ..self.config.features() };
+                return self.crash(&(*self.config).clone().with(features).into(), 0, false);
+            }
+            Event::Wait => return is_leader(self.raft()).then_some(Host { now: LATER, ..next }),
+            Event::SkipRounds => {
+                next.driver.raft_mut().skip_rounds(FAR);
+                return Some(next);
+            }
             Event::Input(input) => input,
             Event::Sync => {
                 confirmed_records = self.writing.as_ref()?.writes().len();
@@ -224,9 +251,13 @@ impl Host {
             Event::Store => &next.store_chunk()?,
             Event::FailToStore => &std::mem::take(&mut next.chunks).first()?.failed(),
         };
+        self.step(next, input, confirmed_records)
+    }
 
+    /// Passes an input to `next`, which is this server after what its disk has done, and checks the step.
+    fn step(&self, mut next: Host, input: &Input, confirmed_records: usize) -> Option<Host> {
         let mut effects = Effects::default();
-        next.driver.step_observed(Time(0), input.clone(), |_, of_step| effects = of_step.clone());
+        next.driver.step_observed(self.now, input.clone(), |_, of_step| effects = of_step.clone());
         let output = next.driver.output();
 
         // The driver can join messages with entries, so the rules judge these as they leave, too.
@@ -243,6 +274,21 @@ impl Host {
         let has_same_chunks = output.chunks_to_send == effects.chunks_to_send
             && output.chunks_to_store == effects.chunks_to_store;
         next.require(has_same_chunks, CHUNKS_ARE_PASSED_ON);
+
+        let lease_step = LeaseStep {
+            before: self.raft(),
+            after: next.driver.raft(),
+            now: self.now,
+            input,
+            effects: &effects,
+            output: &output,
+        };
+        next.broken.extend(next.leases.record(&lease_step));
+        next.broken.extend(next.leases.check_memory(next.driver.raft(), next.disk.promise));
+        // Only a leader reads its clock, so the time of the others does not matter.
+        if !is_leader(next.raft()) {
+            next.now = Time(0);
+        }
 
         let only_writes = leads && !effects.writes().is_empty();
         if next.is_writing() && effects.waits_for_disk() && !only_writes {
@@ -359,11 +405,13 @@ impl Host {
             && next.held().all(|(effect, waits_for)| has_source(&effect, waits_for))
     }
 
-    fn crash(&self, written: usize, keeps_applied: bool) -> Option<Host> {
+    fn crash(&self, config: &Arc<Config>, written: usize, keeps_applied: bool) -> Option<Host> {
         let in_progress = self.writing.as_ref().map_or(&[][..], Batch::writes);
         let disk = with_writes(&self.disk, in_progress.get(..written)?);
         let applied = if keeps_applied { self.applied } else { Index(0) };
-        let mut next = Host::start(&self.config, disk, applied);
+        let mut next = Host::start(config, disk, applied);
+        next.leases = self.leases.after_crash();
+        next.broken.extend(next.leases.check_memory(next.driver.raft(), next.disk.promise));
 
         // With pending writes, the last step that counts is an earlier one, and its state is on the disk.
         let before = if self.is_writing() { next.raft() } else { self.raft() };
@@ -399,6 +447,12 @@ impl fmt::Display for Event {
             Event::Input(Input::Reconfigure(change)) => write!(f, "is asked to {change}"),
             Event::Input(Input::Transfer(to)) => write!(f, "is asked to transfer leadership to {to}"),
             Event::Input(input) => write!(f, "{input:?}"),
+            Event::RestartWith(ReadMode::Lease(lease)) => {
+                write!(f, "restarts with promises of {}", lease.promise)
+            }
+            Event::RestartWith(_) => f.write_str("restarts without leases"),
+            Event::Wait => write!(f, "its clock moves on to {}", LATER.0),
+            Event::SkipRounds => write!(f, "finishes {FAR} rounds of heartbeats"),
             Event::Sync => f.write_str("its disk finishes a write"),
             Event::Store => f.write_str("its disk stores a chunk"),
             Event::FailToStore => f.write_str("its disk fails to store a chunk"),
@@ -419,7 +473,12 @@ fn is_leader(raft: &Raft) -> bool {
 
 /// Returns whether a crash between the records of one step can leave more than a new term and vote.
 fn can_tear(writes: &[Write]) -> bool {
-    !matches!(writes, [] | [_] | [Write::Vote { .. }, Write::Log { .. } | Write::Snapshot(_)])
+    // A promise is no part of the state that the rules speak of.
+    let mut records = writes.iter().filter(|write| !matches!(write, Write::Promise(_)));
+    !matches!(
+        [records.next(), records.next(), records.next()],
+        [_, None, _] | [Some(Write::Vote { .. }), Some(Write::Log { .. } | Write::Snapshot(_)), None]
+    )
 }
 
 fn with_writes<'a>(disk: &Durable, writes: impl IntoIterator<Item = &'a Write>) -> Durable {

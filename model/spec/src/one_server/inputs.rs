@@ -7,15 +7,19 @@ use std::sync::Arc;
 
 use raftlab_core::{
     AppendResult, Body, Change, Chunk, Command, Entry, Index, Input, LogId, Membership, Message, NodeId,
-    Payload, ReadId, Round, Span, Term, Timer, Voters,
+    Payload, ReadId, ReadMode, Round, Span, Term, Timer, Voters,
 };
 
-use super::Extra::{Changes, Join, LogReads, PreVote, Queue, Reads, Snapshots};
+use super::Extra::{
+    AnyRequest, Changes, Join, LargeNumbers, Leases, LogReads, PreVote, Queue, Reads, Snapshots,
+};
 use super::host::reference;
-use super::{Event, ME, READS_MAX, ROUNDS_MAX, Row};
+use super::{Event, LEASES, ME, READS_MAX, ROUNDS_MAX, Row};
 
 /// Length of each snapshot, in chunks of one byte.
 const CHUNKS: u64 = 2;
+/// A follower's promise that is longer than the leader's own setting.
+const LONG_PROMISE: Span = Span(8);
 /// Maximum number of records in a batch that a crash tears.
 const RECORDS_MAX: usize = 4;
 
@@ -27,10 +31,17 @@ pub(super) fn all(row: &Row) -> Vec<Event> {
             events.extend((0..=RECORDS_MAX).map(|written| Event::Crash { written, keeps_applied }));
         }
     }
+    if row.has(Leases) {
+        events.push(Event::Wait);
+        events.extend([ReadMode::Lease(LEASES[1]), ReadMode::Index].map(Event::RestartWith));
+    }
+    if row.has(LargeNumbers) {
+        events.push(Event::SkipRounds);
+    }
     events.extend(local_inputs(row).into_iter().map(Event::Input));
 
     let configs = configurations(row);
-    for term in (0..=row.terms).map(Term) {
+    for term in row.numbers(row.terms).map(Term) {
         for body in bodies(row, term, &configs) {
             for from in servers(row).skip(1) {
                 events.push(Event::Input(Input::Receive {
@@ -43,9 +54,10 @@ pub(super) fn all(row: &Row) -> Vec<Event> {
     events
 }
 
-/// Returns the voters, and the server that can join.
+/// Returns the voters, and the servers that can join.
 fn servers(row: &Row) -> impl Iterator<Item = NodeId> + use<> {
-    (1..=row.voters).map(NodeId).chain(row.newcomer())
+    let spare = row.has(AnyRequest).then_some([row.voters + 1, row.voters + 2].map(NodeId));
+    row.initial_voters().chain(row.newcomer()).chain(spare.into_iter().flatten())
 }
 
 /// Returns the timeouts, and the requests of clients, operators and the host.
@@ -62,7 +74,7 @@ fn local_inputs(row: &Row) -> Vec<Input> {
         timers.into_iter().chain(servers(row).map(Timer::Retry)).map(Input::Timeout).collect();
     inputs.push(Input::Propose(Command::new(b"x")));
 
-    if row.has(PreVote) {
+    if row.has(PreVote) || row.has(Leases) {
         inputs.extend(servers(row).map(Input::Transfer));
     }
     if row.has(Reads) || row.has(LogReads) {
@@ -81,6 +93,9 @@ fn local_inputs(row: &Row) -> Vec<Input> {
         let changes = [Change::AddLearner(newcomer), Change::Promote(newcomer), Change::Remove(ME)];
         inputs.extend(changes.map(Input::Reconfigure));
     }
+    if row.has(AnyRequest) {
+        inputs.extend(all_configurations(row).into_iter().map(|to| Input::Reconfigure(Change::To(to))));
+    }
     if row.has(Snapshots) {
         for through in (1..=row.entries).map(Index) {
             inputs.push(Input::Compact { through, length: CHUNKS, reference: reference(through) });
@@ -89,11 +104,24 @@ fn local_inputs(row: &Row) -> Vec<Input> {
     inputs
 }
 
+/// Returns every way in which each server can be a voter, a learner, or no member.
+fn all_configurations(row: &Row) -> Vec<Membership> {
+    let mut all = vec![Membership::default()];
+    for server in servers(row) {
+        for others in all.clone() {
+            let voters = Voters::new(others.voters().iter().chain([server]));
+            all.push(Membership::of(voters).with_learners(others.learners()));
+            all.push(others.clone().with_learners(others.learners().chain([server])));
+        }
+    }
+    all
+}
+
 /// Returns the configurations that a leader can send. The first one is the initial configuration.
 ///
 /// In another there is one more voter. With `Changes`, there can also be a learner, or any one voter is removed or demoted.
 fn configurations(row: &Row) -> Vec<Arc<Membership>> {
-    let voters = || (1..=row.voters).map(NodeId);
+    let voters = || row.initial_voters();
     let initial = Membership::of(Voters::new(voters()));
     let mut configs = vec![initial.clone()];
 
@@ -115,7 +143,8 @@ fn configurations(row: &Row) -> Vec<Arc<Membership>> {
 fn bodies(row: &Row, term: Term, configs: &[Arc<Membership>]) -> Vec<Body> {
     let mut ids = vec![LogId::ZERO];
     for index in (1..=row.entries).map(Index) {
-        ids.extend((1..=term.0).map(|term| LogId::new(Term(term), index)));
+        let earlier_terms = row.numbers(row.terms).filter(|earlier| (1..=term.0).contains(earlier));
+        ids.extend(earlier_terms.map(|term| LogId::new(Term(term), index)));
     }
 
     let mut bodies = Vec::new();
@@ -134,7 +163,7 @@ fn bodies(row: &Row, term: Term, configs: &[Arc<Membership>]) -> Vec<Body> {
     bodies.extend([Body::NewerTerm, Body::TimeoutNow]);
     for &last in &ids {
         bodies.push(Body::RequestVote { last, transfer: false });
-        if row.has(PreVote) {
+        if row.has(PreVote) || row.has(Leases) {
             bodies.push(Body::RequestVote { last, transfer: true });
         }
     }
@@ -159,9 +188,12 @@ fn append_replies(row: &Row, ids: &[LogId]) -> Vec<Body> {
     }
 
     let last_round = if row.has(Reads) { ROUNDS_MAX } else { 0 };
+    let promises = if row.has(Leases) { &[Span(0), LEASES[1].promise, LONG_PROMISE][..] } else { &[Span(0)] };
     let mut replies = Vec::new();
-    for round in (0..=last_round).map(Round) {
-        replies.extend(answers.iter().map(|&answer| Body::AppendReply { answer, round, promise: Span(0) }));
+    for round in row.numbers(last_round).map(Round) {
+        for &promise in promises {
+            replies.extend(answers.iter().map(|&answer| Body::AppendReply { answer, round, promise }));
+        }
     }
     replies
 }

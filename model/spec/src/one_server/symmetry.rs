@@ -1,11 +1,16 @@
 //! Counts states as one if they differ only in the names of the peers.
 
-use raftlab_core::{Command, Message, Names, NodeId, Progress, Role, Standing};
+use raftlab_core::{Command, Message, Names, NodeId, Progress, Role, Span, Standing};
 
 use super::Host;
 
-/// New names for the peers that vote at the start: the first of the list becomes n2, and so on.
-struct Order(Vec<NodeId>);
+/// New names for the peers that vote at the start.
+struct Order<'a> {
+    /// The peers, in the order in which they get the names.
+    peers: &'a [NodeId],
+    /// Their ids, in ascending order.
+    names: &'a [NodeId],
+}
 
 /// Everything that the server and its disk know of one peer, without its name.
 ///
@@ -16,17 +21,18 @@ struct Knowledge<'a> {
     progress: Option<Progress>,
     /// True for a follower's leader, for a candidate's voter, and for a follower whose reply a leader has noted.
     has_replied: bool,
-    has_confirmed_round: bool,
+    /// The promise with which the peer has confirmed the open round of heartbeats.
+    confirmation: Option<Span>,
     is_successor: bool,
     has_votes: Vec<bool>,
     standings: Vec<Standing>,
     messages: Vec<(usize, &'a Message)>,
 }
 
-impl Names for Order {
+impl Names for Order<'_> {
     fn node(&self, id: NodeId) -> NodeId {
-        let position = self.0.iter().position(|old| *old == id);
-        position.map_or(id, |position| NodeId(position as u64 + 2))
+        let position = self.peers.iter().position(|peer| *peer == id);
+        position.map_or(id, |position| self.names[position])
     }
 
     fn command(&self, command: &Command) -> Command {
@@ -36,27 +42,35 @@ impl Names for Order {
 
 /// Returns the same state for all that differ only in the names of the peers.
 pub(super) fn representative(host: &Host) -> Host {
-    host.renamed(&Order(sorted_peers(host)))
+    let names = initial_peers(host);
+    let peers = by_knowledge(host, &names);
+    host.renamed(&Order { peers: &peers, names: &names })
 }
 
 /// Returns the peers that can swap names with an earlier one, without any change to the server.
 pub(super) fn twins(host: &Host) -> Vec<NodeId> {
-    let peers = sorted_peers(host);
-    let sorted = host.renamed(&Order(peers.clone()));
+    let names = initial_peers(host);
+    let peers = by_knowledge(host, &names);
+    let sorted = host.renamed(&Order { peers: &peers, names: &names });
 
     let mut twins = Vec::new();
     for position in 1..peers.len() {
         let mut swapped = peers.clone();
         swapped.swap(position - 1, position);
-        if host.renamed(&Order(swapped)) == sorted {
+        if host.renamed(&Order { peers: &swapped, names: &names }) == sorted {
             twins.push(peers[position]);
         }
     }
     twins
 }
 
-fn sorted_peers(host: &Host) -> Vec<NodeId> {
-    let mut peers: Vec<NodeId> = host.raft().config().initial_membership().servers().skip(1).collect();
+fn initial_peers(host: &Host) -> Vec<NodeId> {
+    host.raft().config().initial_membership().servers().skip(1).collect()
+}
+
+/// Sorts peers by what the server knows of them.
+fn by_knowledge(host: &Host, peers: &[NodeId]) -> Vec<NodeId> {
+    let mut peers = peers.to_vec();
     peers.sort_by_cached_key(|&peer| knowledge(host, peer));
     peers
 }
@@ -73,7 +87,7 @@ fn knowledge(host: &Host, peer: NodeId) -> Knowledge<'_> {
     Knowledge {
         progress: raft.progress(peer),
         has_replied,
-        has_confirmed_round: open_round.is_some_and(|open| open.confirmed.contains_key(&peer)),
+        confirmation: open_round.and_then(|open| open.confirmed.get(&peer)).copied(),
         is_successor: matches!(raft.role(), Role::Leader { transfer: Some(successor), .. } if *successor == peer),
         has_votes: host.votes().map(|vote| vote == Some(peer)).collect(),
         standings: host.configurations().into_iter().map(|config| config.standing(peer)).collect(),

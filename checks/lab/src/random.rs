@@ -30,6 +30,9 @@ use self::trial::{Problem, Trial, shrink};
 use crate::commands::random_seed;
 use crate::commands::start::{BackendKind, RunOptions};
 
+/// Meaning of `VERIFIED` for random runs.
+const ONLY_A_SAMPLE: &str = "no violation in these runs, which are only a sample";
+
 /// One in this many runs is repeated, to make sure that the result is the same.
 const REPEATED: u64 = 20;
 
@@ -104,7 +107,7 @@ pub fn random(args: &RandomArgs, common: &Common, console: &Console) -> Result<u
     });
     let totals = tally.line(began);
     let (verdict, reason, seeds, seed) = match &failed {
-        None => (Verdict::Verified, "no violation; every cluster recovered".to_string(), args.seeds, first),
+        None => (Verdict::Verified, ONLY_A_SAMPLE.to_string(), args.seeds, first),
         Some((Plan { seed, .. }, problem)) => {
             (problem.verdict, format!("{} (seed {seed})", problem.property), 1, *seed)
         }

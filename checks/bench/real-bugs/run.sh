@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
-# Puts real bugs of other implementations into a copy of the last commit, and prints what catches each.
+# Puts bugs into a copy of the last commit, and prints what catches each.
 set -euo pipefail
 
 usage() {
     cat <<'END'
-Usage: run.sh ROUND [BUG...]
+Usage: run.sh PATCH [BUG...]
 
-  ROUND   1, 2 or 3
-  BUG     number of a bug in README.md, 1 to 30, or 1 to 4 in round 3; all if absent
+  PATCH   round-1, round-2, round-3, planted, attack-1 or attack-2
+  BUG     number of a bug in that table of README.md; all if absent
 
 The build takes about ten minutes, and each bug that nothing catches three more.
 END
@@ -17,25 +17,36 @@ here=$(cd "$(dirname "$0")" && pwd)
 # shellcheck source=checks/bench/common.sh
 source "$here/../common.sh"
 
-case ${1-} in --help | -h) usage; exit 0 ;; esac
-round=$(number ROUND "${1-}" 1 3)
-last=$((round == 3 ? 4 : 30))
+patch=${1-}
+case $patch in
+    --help | -h) usage; exit 0 ;;
+    round-1 | round-2) last=30 ;;
+    round-3 | planted) last=4 ;;
+    attack-1 | attack-2) last=10 ;;
+    *) wrong "there is no patch \`$patch\`" ;;
+esac
 shift
 bugs=()
 for bug in "$@"; do bugs+=("$(number BUG "$bug" 1 "$last")"); done
 ((${#bugs[@]})) || for ((bug = 1; bug <= last; bug++)); do bugs+=("$bug"); done
 
 root=$(cd "$here/../../.." && pwd)
-copy=$root/target/real-bugs/round-$round
+copy=$root/target/real-bugs/$patch
 export CARGO_TARGET_DIR=$root/target/real-bugs/target
 rm -rf "$copy"
 git clone --quiet "$root" "$copy"
 cd "$copy"
-git apply --3way --quiet "$here/round-$round.patch"
+git apply --3way --quiet "$here/$patch.patch"
 cargo build --quiet --bin check --bin raftlab
 
-harm() { cargo test --quiet -p raftlab-node --test main "real_bugs::bug_$1" >/dev/null 2>&1; }
-harm '' || { echo "the tests fail without any bug: run \`cargo test -p raftlab-node real_bugs\` in $copy" >&2; exit 70; }
+# is_harmless NUMBER: whether the bug has a test of its harm, and passes it.
+is_harmless() {
+    [[ $patch != planted ]] && cargo test --quiet -p raftlab-node --test main "real_bugs::bug_$1" >/dev/null 2>&1
+}
+if [[ $patch != planted ]] && ! is_harmless ''; then
+    echo "the tests fail without any bug: run \`cargo test -p raftlab-node real_bugs\` in $copy" >&2
+    exit 70
+fi
 
 # violates PROGRAM ARGUMENT...: whether it ends with the verdict VIOLATED.
 violates() {
@@ -46,9 +57,9 @@ violates() {
 
 for bug in "${bugs[@]}"; do
     export BUG=$bug
-    if harm "$(printf %02d "$bug")"; then result='does no harm in its test'
+    if is_harmless "$(printf %02d "$bug")"; then result='does no harm in its test'
     elif violates raftlab random --seeds 300 --seed 1 --no-shrink; then result=random
-    elif violates check run all; then result=check
+    elif violates check; then result=check
     else result=missed
     fi
     printf '%2d  %s\n' "$bug" "$result"

@@ -34,6 +34,7 @@ pub use self::actor::{Event, NodeState, Replay, WithText};
 pub use self::audit::Audit;
 use self::raft::{Raft, RaftState};
 use crate::api::error::Error;
+use crate::api::notes::Assumption;
 use crate::api::reductions::Terms;
 use crate::api::report::{Discovery, RESTART};
 use crate::api::symmetry::Permutation;
@@ -508,8 +509,8 @@ impl<N: Node> System for Nodes<N> {
         N::is_dead(&state.view, number(sender), &message.value) || self.is_too_old(state, message)
     }
 
-    fn tests_dead_itself(&self) -> bool {
-        true
+    fn ignores_all(&self, receiver: Id, state: &State<Self>, messages: &[&Envelope<Msg<Self>>]) -> bool {
+        self.ignores_declared_dead(receiver, state, messages)
     }
 
     fn corrects_dead(&self, states: &[(Id, &State<Self>)], messages: &[&Envelope<Msg<Self>>]) -> bool {
@@ -539,6 +540,10 @@ impl<N: Node> System for Nodes<N> {
 
     fn permute_timer(&self, timer: &Timer<Self>, by: &Permutation) -> Timer<Self> {
         actor::renamed_event::<N>(timer, by)
+    }
+
+    fn assumptions(&self) -> Vec<Assumption> {
+        vec![Assumption::Views { executions: self.audit_executions }]
     }
 
     fn audit(&self) -> Result<(), Error> {

@@ -6,7 +6,7 @@
 use std::borrow::Cow;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 
-use raftlab_explorer::{Assumption, Report, explore};
+use raftlab_explorer::{Error, Report, explore};
 use stateright::Expectation::{Always, Eventually};
 use stateright::actor::{Actor, ActorModel, ActorModelState, Id, LossyNetwork, Network, Out, model_timeout};
 
@@ -92,7 +92,6 @@ fn has_rare_values(model: &Protocol, state: &State, rarity: u8) -> bool {
 
 fn is_violated(report: &Report<Protocol>, property: &'static str) -> bool {
     report.discovery(property).is_some()
-        || report.assumptions.contains(&Assumption::UnrecordedDuplicates(property))
 }
 
 /// Asserts the law for a pair of networks, given for each protocol whether the property is violated on each of them.
@@ -122,7 +121,12 @@ fn an_always_property_that_fails_on_a_stricter_network_fails_on_a_looser_one() {
                 .property(Always, "network", |model, state| {
                     state.network.len() > 0 || !has_rare_values(model, state, 4)
                 });
-            explore(&model).threads(1).keep_going().run().unwrap()
+            let explorer = || explore(&model).threads(1).keep_going();
+            match explorer().run() {
+                // The explorer gives no verdict, so follow its advice.
+                Err(Error::IgnoredDuplicates(_)) => explorer().take_ignored_deliveries(true).run().unwrap(),
+                result => result.unwrap(),
+            }
         };
         (0..PROTOCOLS).map(explore_protocol).collect()
     };

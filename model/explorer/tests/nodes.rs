@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
 
-use raftlab_explorer::{Error, Network, Node, Nodes, PANIC, Verdict, explore, own_methods};
+use raftlab_explorer::{Assumption, Error, Network, Node, Nodes, PANIC, Verdict, explore, own_methods};
 
 #[path = "../examples/lock.rs"]
 mod lock;
@@ -277,6 +277,19 @@ fn nodes_that_behave_differently_are_not_interchangeable() {
 fn a_discarded_message_must_not_cause_a_panic() {
     let nodes = candidates(Faults { panics_late: true, ..Faults::default() });
     assert!(matches!(nodes.audit(100), Err(Error::NotDead(_))));
+}
+
+#[test]
+fn a_discarded_message_is_tested_even_if_the_audit_misses_it() {
+    let nodes = candidates(Faults { panics_late: true, ..Faults::default() }).audit_executions(0);
+    assert!(matches!(explore(&nodes).run(), Err(Error::NotDead(_))));
+}
+
+#[test]
+fn a_verdict_says_that_views_and_symmetry_were_only_sampled() {
+    let nodes = candidates(Faults::default()).interchangeable(1..=3).audit_executions(20);
+    let assumptions = explore(&nodes).run().expect("a report").assumptions;
+    assert!(assumptions.ends_with(&[Assumption::Symmetry, Assumption::Views { executions: 20 }]));
 }
 
 #[test]

@@ -262,11 +262,12 @@ fn a_property_of_the_history_sees_an_ignored_message() {
         assert_eq!(explore(&model).run().unwrap().verdict(), Verdict::Violated);
     }
 
-    // A client that ignores a duplicate has done nothing wrong.
+    // Only the author of a model knows whether its history should have the duplicates that a client ignores.
     let model = counting_refusals(set()).property(Always, "one refusal", |_, state| state.history <= 1);
-    let report = explore(&model).run().unwrap();
-    assert_eq!(report.verdict(), Verdict::Verified);
-    assert!(report.assumptions.contains(&Assumption::UnrecordedDuplicates("one refusal")));
+    assert_eq!(explore(&model).run().err(), Some(Error::IgnoredDuplicates("one refusal")));
+    for (takes, verdict) in [(true, Verdict::Violated), (false, Verdict::Verified)] {
+        assert_eq!(explore(&model).take_ignored_deliveries(takes).run().unwrap().verdict(), verdict);
+    }
 }
 
 #[test]

@@ -5,7 +5,7 @@ use stateright::Expectation;
 
 use crate::api::error::{ACTORS_MAX, Error};
 use crate::api::explorer::{Explorable, Explorer};
-use crate::api::notes::Assumption;
+use crate::api::notes::{Assumption, applicable};
 use crate::api::reductions::Reductions;
 use crate::api::report::{Claim, Discovery, Ending, Limit, Report};
 #[cfg(feature = "distributed")]
@@ -63,6 +63,13 @@ impl<S: System> Explorable for S {
         if needs_second_search {
             explorer.test_ignored_deliveries(&mut report)?;
         }
+
+        let (tested, all) = report.premise_pairs;
+        report.assumptions.extend(applicable([
+            (Assumption::Symmetry, report.symmetry > 1),
+            (Assumption::TermOrder { tested, all }, tested < all),
+        ]));
+        report.assumptions.extend(explorer.system.assumptions());
 
         report.find_unchecked(explorer.system);
         let has_fairness = explorer.fairness.is_some();

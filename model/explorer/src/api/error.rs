@@ -55,6 +55,13 @@ pub enum Error {
          Call `explore` instead."
     )]
     NeedsActors(&'static str),
+    /// A property holds only if the history leaves out the duplicates that actors ignore.
+    #[error(
+        "`{0}` is violated if the history records ignored duplicates.\n  \
+         To see how, add `.take_ignored_deliveries(true)`. If they do not belong in it,\n  \
+         as stateright assumes, add `.take_ignored_deliveries(false)`."
+    )]
+    IgnoredDuplicates(&'static str),
     /// Two equal actor states have different hashes.
     #[error(
         "two equal actor states have different hashes. `Hash` must not cover more than `PartialEq` compares:\n  {0}"

@@ -36,6 +36,9 @@ impl<S: System> Explorer<'_, S> {
     /// then searches again with these steps: completely if that takes at most 5,000 states, and otherwise for as many
     /// levels as have about 3 % of the states of the first search. The verdict then lists an [`Assumption`].
     ///
+    /// In a duplicating network, a violation of the second search may only show that the history has recorded a duplicate.
+    /// The search then ends with [`Error::IgnoredDuplicates`], which asks you to choose.
+    ///
     /// `true` takes these steps in the whole search. `false` leaves out the second search. For liveness properties, an
     /// ignored message is always used up.
     #[must_use]
@@ -122,15 +125,16 @@ impl<S: System> Explorer<'_, S> {
         }
 
         // Many models rely on stateright to keep ignored duplicates out of the history, such as a second copy of the
-        // reply to a client. What only they cause is no bug of the protocol.
+        // reply to a client. Only the author knows whether a violation that has a repeated delivery is a bug.
         let is_duplicating = NetworkKind::of(&self.system.model().init_network) == NetworkKind::Set;
         let may_record_duplicates = is_duplicating && self.system.records_history();
+        let mut undecided = None;
         for found in second.discoveries {
             if !found.is_violation || report.violations().any(|known| known.property == found.property) {
                 continue;
             }
             if may_record_duplicates && repeats_a_delivery::<S>(&found.path) {
-                report.assumptions.push(Assumption::UnrecordedDuplicates(found.property));
+                undecided = Some(found.property);
                 continue;
             }
             report.discoveries.insert(0, found);
@@ -138,7 +142,13 @@ impl<S: System> Explorer<'_, S> {
                 report.differences.push(Difference::IgnoredDeliveries);
             }
         }
-        Ok(())
+
+        // With `keep_going`, the report would say that this property holds.
+        let is_decided = report.violations().next().is_some() && !self.settings.keeps_going;
+        match undecided {
+            Some(property) if !is_decided => Err(Error::IgnoredDuplicates(property)),
+            _ => Ok(()),
+        }
     }
 }
 

@@ -33,8 +33,20 @@ pub enum Assumption {
         /// Number of steps within which this was tested, if it was.
         tested_depth: Option<u32>,
     },
-    /// The history leaves out the duplicates that actors ignore. Otherwise, the property with this name is violated.
-    UnrecordedDuplicates(&'static str),
+    /// Actors that were declared interchangeable behave alike. That was tested on a sample of the steps.
+    Symmetry,
+    /// The premises of [term order](crate::Terms) hold. They were tested on a sample.
+    TermOrder {
+        /// Number of pairs of an actor state and a message that were tested.
+        tested: u64,
+        /// Number of all such pairs.
+        all: u64,
+    },
+    /// Nodes with equal [views](crate::Node::view) behave alike. That was tested on random executions.
+    Views {
+        /// Number of these executions.
+        executions: u64,
+    },
     /// The network of an `ActorModel` is the one that stateright models. [`explore_model`](crate::explore_model) cannot
     /// see which kind that is, nor test it as [`explore`](crate::explore) does.
     ActorsAsPlain,
@@ -88,12 +100,12 @@ impl fmt::Display for Assumption {
                      `take_ignored_deliveries(true)` tests all)"
                 );
             }
-            Assumption::UnrecordedDuplicates(property) => {
-                return write!(
-                    f,
-                    "the history leaves out ignored duplicates, as in stateright\n\
-                     (with `take_ignored_deliveries(true)`, `{property}` is violated)"
-                );
+            Assumption::Symmetry => "interchangeable actors behave alike (tested on a sample)",
+            Assumption::TermOrder { tested, all } => {
+                return write!(f, "the premises of term order (tested in {tested} of {all} cases)");
+            }
+            Assumption::Views { executions } => {
+                return write!(f, "nodes with equal views behave alike (tested in {executions} executions)");
             }
             Assumption::ActorsAsPlain => {
                 "stateright's network, in which an ignored message can stay in flight\n\

@@ -10,6 +10,7 @@ use stateright::Expectation;
 use stateright::actor::{Actor, ActorModel, ActorModelAction, ActorModelState, Envelope, Id};
 
 use crate::api::error::Error;
+use crate::api::notes::Assumption;
 use crate::api::reductions::Terms;
 use crate::api::report::{Claim, Discovery};
 use crate::api::symmetry::Permutation;
@@ -198,12 +199,6 @@ pub trait System: Sync {
     /// Tells the system that a message was removed as dead, but has an effect on a receiver in this state.
     fn note_not_dead(&self, _state: &State<Self>, _message: &Envelope<Msg<Self>>) {}
 
-    /// Returns whether the system tests [`System::is_dead`] in [`System::audit`] and [`System::corrects_dead`], so that
-    /// the explorer need not.
-    fn tests_dead_itself(&self) -> bool {
-        false
-    }
-
     /// Lets a system that guesses [`System::is_dead`] test its guess on all actor states and messages of a search.
     /// Returns true if the guess was wrong and is now corrected. The search then starts again.
     fn corrects_dead(&self, _states: &[(Id, &State<Self>)], _messages: &[&Envelope<Msg<Self>>]) -> bool {
@@ -252,6 +247,11 @@ pub trait System: Sync {
     /// Returns the history with all actors renamed.
     fn permute_history(&self, history: &Self::History, _by: &Permutation) -> Self::History {
         history.clone()
+    }
+
+    /// Returns what the system itself takes for granted. The report lists it with the verdict.
+    fn assumptions(&self) -> Vec<Assumption> {
+        Vec::new()
     }
 
     /// Tests the system before an exploration. If this returns an error, the exploration does not start.

@@ -87,6 +87,50 @@ impl<N: Node> Nodes<N> {
             && by_type.read().get(message.first_word()).is_some_and(|highest| Age::of(term, raft) > *highest)
     }
 
+    /// Returns whether a node ignores those of the dropped messages that [`Node::is_dead`] has to answer for. The others
+    /// are too old, and [`Nodes::correct_lifetimes`] tests them.
+    pub(super) fn ignores_declared_dead(
+        &self,
+        id: Id,
+        state: &NodeState<N>,
+        dropped: &[&Envelope<MessageOf<N>>],
+    ) -> bool {
+        // In this case a dropped message may be young again, and the search is repeated without lifetimes anyway.
+        let Lifetimes { by_type, went_back, are_endless } = self.lifetimes();
+        if went_back.load(Relaxed) && !are_endless.load(Relaxed) && !by_type.read().is_empty() {
+            return true;
+        }
+
+        let mut unchanged = None;
+        for Envelope { src, msg, .. } in
+            dropped.iter().filter(|dropped| !self.is_too_old(state, &dropped.msg))
+        {
+            unchanged = self.deliver_without_effect(id, state, unchanged, number(*src), msg);
+            if unchanged.is_none() {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Delivers a message to the node in `state`, and returns that node if the message had no effect. `unchanged` is the
+    /// result of the previous delivery, which saves replaying the node's past.
+    fn deliver_without_effect(
+        &self,
+        id: Id,
+        state: &NodeState<N>,
+        unchanged: Option<N>,
+        from: u64,
+        message: &MessageOf<N>,
+    ) -> Option<N> {
+        let deliver = || {
+            let node = unchanged.unwrap_or_else(|| self.model.actors[0].restore(id, state));
+            let (node, sent) = happen(node, &Event::Deliver { from, message: message.clone() });
+            (sent.is_empty() && node.view() == state.view).then_some(node)
+        };
+        catch_panic(deliver).ok().flatten()
+    }
+
     /// Tests that these states ignore all of these messages that are too old. Returns whether a lifetime was too short.
     pub(super) fn correct_lifetimes(
         &self,
@@ -109,17 +153,10 @@ impl<N: Node> Nodes<N> {
         }
         let (mut tested, mut was_wrong) = (BTreeSet::new(), false);
         for (id, state) in states.iter().filter(|(id, state)| tested.insert((*id, state.key))) {
-            // A node that has ignored one message can take the next, which saves replaying its past.
             let mut unchanged = None;
             let inbox = inboxes.get(id).into_iter().flatten();
             for (from, message) in inbox.filter(|(_, message)| self.is_too_old(state, message)) {
-                let deliver = || {
-                    let node = unchanged.unwrap_or_else(|| self.model.actors[0].restore(*id, state));
-                    let (node, sent) =
-                        happen(node, &Event::Deliver { from: *from, message: message.clone() });
-                    (sent.is_empty() && node.view() == state.view).then_some(node)
-                };
-                unchanged = catch_panic(deliver).ok().flatten();
+                unchanged = self.deliver_without_effect(*id, state, unchanged, *from, message);
                 if unchanged.is_none() {
                     self.record_effect(&state.view, message);
                     was_wrong = true;

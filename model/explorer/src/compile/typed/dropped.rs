@@ -67,7 +67,7 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
     /// Delivers each dropped message to the state of its receiver in which it was dropped, and to all later ones.
     pub fn test_dropped(&self, threads: usize) -> DroppedTest<S> {
         let mut result = DroppedTest::new();
-        if !self.tables.removes_dead || self.system.tests_dead_itself() {
+        if !self.tables.removes_dead {
             return result;
         }
 

@@ -335,7 +335,7 @@ fn of_tick(was: &Raft, tick: Tick, output: &StepOutput) -> Reason {
     match tick {
         Tick::Election => cite!("§5.2", "{id} has not heard from a leader for an election timeout"),
         Tick::Heartbeat => cite!("§5.2", "followers that hear from no leader start an election"),
-        Tick::Retry => cite!("§5.3", "messages can be lost"),
+        Tick::Retry | Tick::RetryOne(_) => cite!("§5.3", "messages can be lost"),
         Tick::Announce => cite!("§5.3", "no new entries carry the commit to the followers"),
         Tick::Store => cite!("§7", "{id} has received a chunk of a snapshot"),
         Tick::FailSnapshot => Reason::plain("disks can be full"),
@@ -393,6 +393,7 @@ fn describe_tick(id: NodeId, tick: Tick) -> (Kind, String) {
         Tick::Election => (Kind::Timeout, format!("the election timer of {id} fires")),
         Tick::Heartbeat => (Kind::Timeout, format!("{id} sends heartbeats")),
         Tick::Retry => (Kind::Timeout, format!("{id} sends again")),
+        Tick::RetryOne(follower) => (Kind::Timeout, format!("{id} sends again to {follower}")),
         Tick::Announce => (Kind::Timeout, format!("{id} tells its followers of a commit")),
         Tick::Store => (Kind::Disk, format!("the disk of {id} stores a chunk of a snapshot")),
         Tick::FailSnapshot => (Kind::Disk, format!("{id} fails to write a snapshot")),

@@ -205,7 +205,7 @@ impl SearchResult {
             (Assumption::DroppedMessages, distribution.is_some() && self.setup.removes_dead()),
             (Assumption::EventsWait, followers_wait && !bounds.unreduced),
             (Assumption::NoReturn, bounds.max_config_changes > 1 && !bounds.unreduced),
-            (Assumption::RetriesTogether, bounds.max_retries > 0 && bounds.servers > 2),
+            (Assumption::RetriesTogether, bounds.max_retries > 0 && bounds.servers > 2 && !bounds.unreduced),
         ];
         assumptions.into_iter().filter_map(|(assumption, applies)| applies.then_some(assumption)).collect()
     }

@@ -31,6 +31,8 @@ pub enum Tick {
     Heartbeat,
     /// The retry timers of all followers fire.
     Retry,
+    /// The retry timer of one follower fires. Only an unreduced search has this event.
+    RetryOne(NodeId),
     /// The commit timer fires: the leader tells its followers of a commit.
     Announce,
     /// The leader-contact timer fires: no message from the leader for the minimum election timeout.
@@ -125,6 +127,7 @@ impl fmt::Display for Label<'_> {
                 write!(f, "deliver {}", Sent { from: *from, to: *at, message })
             }
             Event::Tick(Tick::Transfer(to)) => write!(f, "transfer {at} to {to}"),
+            Event::Tick(Tick::RetryOne(follower)) => write!(f, "retry {at} to {follower}"),
             Event::Tick(Tick::Change(requested)) => write!(f, "change {at}: {}", requested.change()),
             Event::Tick(Tick::Resend(index)) => write!(f, "resend {at}: the command at {index}"),
             Event::Tick(Tick::Read(Index(0))) => write!(f, "read {at}"),
@@ -161,7 +164,7 @@ impl Tick {
         match self {
             Tick::Election => "timeout",
             Tick::Heartbeat => "heartbeat",
-            Tick::Retry => "retry",
+            Tick::Retry | Tick::RetryOne(_) => "retry",
             Tick::Announce => "announce",
             Tick::Contact => "lose-contact",
             Tick::Quorum => "check-quorum",

@@ -87,7 +87,7 @@ impl Kind {
             ActorModelAction::Drop(_) => Kind::Lose,
             ActorModelAction::Timeout(_, Tick::Election) => Kind::Timeout,
             ActorModelAction::Timeout(_, Tick::Heartbeat) => Kind::Heartbeat,
-            ActorModelAction::Timeout(_, Tick::Retry) => Kind::Retry,
+            ActorModelAction::Timeout(_, Tick::Retry | Tick::RetryOne(_)) => Kind::Retry,
             ActorModelAction::Timeout(_, Tick::Announce) => Kind::Announce,
             ActorModelAction::Timeout(_, Tick::Store) => Kind::Store,
             ActorModelAction::Timeout(_, Tick::FailSnapshot) => Kind::FailSnapshot,

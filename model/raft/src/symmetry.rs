@@ -91,6 +91,7 @@ impl Renaming {
     pub fn tick(&self, tick: Tick) -> Tick {
         match tick {
             Tick::Transfer(to) => Tick::Transfer(self.node(to)),
+            Tick::RetryOne(follower) => Tick::RetryOne(self.node(follower)),
             Tick::Change(change) => Tick::Change(change.renamed(|id| self.node(id))),
             without_names => without_names,
         }

@@ -53,6 +53,9 @@ impl ServerActor {
         // The election that a transfer starts needs a term within the bounds.
         let may_transfer = has_term && self.bounds.max_transfers > 0;
         let transfers = self.bounds.ids().filter(|_| may_transfer).map(Tick::Transfer);
+        // With one follower, `Tick::Retry` is the same.
+        let splits_retries = self.bounds.unreduced && self.bounds.max_retries > 0 && self.bounds.servers > 2;
+        let retries = self.bounds.ids().filter(|follower| splits_retries && runs(Timer::Retry(*follower)));
         // Offer one read for each index that could be the last acknowledged one. `budgets.rs` allows only the read with
         // the true index.
         let may_read = self.bounds.max_reads > 0;
@@ -60,6 +63,7 @@ impl ServerActor {
         let reads = known.map(|known| Tick::Read(Index(known)));
         let resends = self.resends(server).into_iter().map(Tick::Resend);
         armed
+            .chain(retries.map(Tick::RetryOne))
             .chain(transfers)
             .chain(self.changes(server).map(Tick::Change))
             .chain(resends)

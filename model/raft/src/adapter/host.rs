@@ -79,6 +79,7 @@ impl<'a> Step<'a> {
             Tick::Election => self.step(Input::Timeout(Timer::Election)),
             Tick::Heartbeat => self.step(Input::Timeout(Timer::Heartbeat)),
             Tick::Retry => self.retry(),
+            Tick::RetryOne(follower) => self.step(Input::Timeout(Timer::Retry(follower))),
             Tick::Announce => self.step(Input::Timeout(Timer::Commit)),
             Tick::Contact => self.step(Input::Timeout(Timer::LeaderContact)),
             Tick::Quorum => self.step(Input::Timeout(Timer::Quorum)),
@@ -124,8 +125,8 @@ impl<'a> Step<'a> {
         }
     }
 
-    /// Fires the retry timers of all followers. A retry changes no state, so a single one equals all of them with the
-    /// other messages lost.
+    /// Fires the retry timers of all followers. A retry changes hardly any state, so a single one is taken to equal all
+    /// of them with the other messages lost.
     fn retry(&mut self) {
         let timers = self.server.raft().timers().filter(|timer| matches!(timer, Timer::Retry(_)));
         for timer in timers.collect::<Vec<_>>() {

@@ -26,7 +26,9 @@ mod outcome;
 mod retry;
 mod server;
 
+use std::fmt;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use raftlab_node::api::{Code, Consistency, KvRequest, MemberRequest, Members, Opened, SessionRequest};
@@ -62,6 +64,18 @@ pub struct Options {
     pub seed: u64,
     /// Parser for the body of an error response. The default reads the error format of raftlab servers.
     pub read_error: ReadError,
+    /// Observer of each attempt that fails, even if a retry succeeds.
+    pub on_failure: Option<FailureObserver>,
+}
+
+/// A function that is told why an attempt has failed.
+#[derive(Clone)]
+pub struct FailureObserver(pub Arc<dyn Fn(&Reason) + Send + Sync>);
+
+impl fmt::Debug for FailureObserver {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("FailureObserver")
+    }
 }
 
 /// Client of a cluster. It sends one request at a time, and keeps one connection to each server that it uses.
@@ -83,6 +97,7 @@ impl Default for Options {
             in_session: true,
             seed: 0,
             read_error: connection::read_error,
+            on_failure: None,
         }
     }
 }
@@ -177,7 +192,7 @@ impl Client {
         let request =
             Request { attempt, ..Request::change(HttpRequest::post("/v1/members", request), false) };
         let answer = self.send(&request, self.deadline()).await?;
-        read(&answer, self.server()).map_err(RequestError::Unknown)
+        self.parse(&answer).map_err(RequestError::Unknown)
     }
 
     /// Sends a request to another system's HTTP API, and returns the body of the response. A change is not retried if it
@@ -208,7 +223,8 @@ impl Client {
         // the leader.
         self.get("", Consistency::Linearizable).await?;
         let leader = Connection::new(self.server(), self.options.read_error);
-        leader.stream(&HttpRequest::get("/v1/snapshot"), self.deadline()).await
+        let stream = leader.stream(&HttpRequest::get("/v1/snapshot"), self.deadline()).await;
+        stream.inspect_err(|reason| self.observe(reason))
     }
 
     /// Sends a command, in the session if the client uses one.
@@ -224,7 +240,7 @@ impl Client {
             let http = HttpRequest::post("/v1/kv", &make(session, self.attempt_ms()));
             let done = self.send(&Request::change(http, session.is_some()), deadline).await;
             let failure = match done {
-                Ok(answer) => return read(&answer, self.server()).map_err(RequestError::Unknown),
+                Ok(answer) => return self.parse(&answer).map_err(RequestError::Unknown),
                 Err(failure) => failure,
             };
             let is_expired = failure.reason().code() == Some(Code::Expired);
@@ -259,7 +275,7 @@ impl Client {
 
     async fn read<T: DeserializeOwned>(&mut self, request: &Request, deadline: Instant) -> Result<T, Reason> {
         let answer = self.send(request, deadline).await.map_err(RequestError::into_reason)?;
-        read(&answer, self.server())
+        self.parse(&answer)
     }
 
     fn deadline(&self) -> Instant {
@@ -268,6 +284,17 @@ impl Client {
 
     fn attempt_ms(&self) -> Option<u64> {
         u64::try_from(self.options.attempt_timeout.as_millis()).ok()
+    }
+
+    /// Parses the body of the current server's response, and reports to the observer if that fails.
+    fn parse<T: DeserializeOwned>(&self, answer: &[u8]) -> Result<T, Reason> {
+        read(answer, self.server()).inspect_err(|reason| self.observe(reason))
+    }
+
+    fn observe(&self, reason: &Reason) {
+        if let Some(FailureObserver(observer)) = &self.options.on_failure {
+            observer(reason);
+        }
     }
 }
 

@@ -5,7 +5,7 @@ use std::io::Write as _;
 use std::net::{SocketAddr, TcpListener};
 use std::time::Duration;
 
-use raftlab_client::client::{Client, Options, Reason, RequestError, Server};
+use raftlab_client::client::{Client, FailureObserver, Options, Reason, RequestError, Server};
 use raftlab_node::api::{Code, Consistency, KvRequest, MemberRequest, SessionRequest};
 
 use crate::stub::{Cluster, Fault};
@@ -84,6 +84,20 @@ async fn a_client_follows_a_leader_that_changes_twice() {
     client.put("a", "2").await.unwrap();
     let servers: Vec<_> = cluster.commands().iter().map(|(server, _)| *server).collect();
     assert_eq!(servers, [0, 0, 2, 1]);
+}
+
+#[tokio::test]
+async fn an_observer_sees_a_failure_that_a_retry_hides() {
+    let cluster = Cluster::start(1);
+    let (sender, failures) = std::sync::mpsc::channel();
+    let observer = FailureObserver(std::sync::Arc::new(move |reason| sender.send(reason.kind()).unwrap()));
+    let options = Options { on_failure: Some(observer), ..options() };
+    let mut client = Client::new(&cluster.addresses(), options).unwrap();
+    client.put("a", "1").await.unwrap();
+
+    cluster.state().failures.push_back(Fault::NotJson(500));
+    client.put("a", "2").await.unwrap();
+    assert_eq!(failures.try_iter().collect::<Vec<_>>(), ["unreadable"]);
 }
 
 #[tokio::test]

@@ -70,7 +70,7 @@ impl System {
                 attempt_timeout: TIMEOUT,
                 ..Options::default()
             };
-            let client = |id| Client::new(endpoints, Options { seed: plan.seed + id, ..options });
+            let client = |id| Client::new(endpoints, Options { seed: plan.seed + id, ..options.clone() });
             return ids.map(|id| Ok(AnyClient::Raftlab(Box::new(client(id)?)))).collect();
         }
         let leader = *endpoints.first().context("--endpoints is missing")?;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use raftlab_client::client::{Options, Reason, RequestError};
+use raftlab_client::client::{FailureObserver, Options, Reason, RequestError};
 use raftlab_client::load::{self, Limits, Running, Target};
 use raftlab_core::NodeId;
 use raftlab_node::api::Code;
@@ -24,27 +24,17 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(700);
 /// Timeout of a membership change.
 pub const CHANGE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A client of a load, whose errors are [checked](check_reply).
-struct CheckedClient<S: System> {
-    client: S::Client,
-    processes: Processes<S>,
-}
-
-impl<S: System> Target for CheckedClient<S> {
-    async fn operate(&mut self, key: &str, action: &Action) -> Result<Outcome, RequestError> {
-        let result = self.client.operate(key, action).await;
-        result.inspect_err(|error| check_reply(&self.processes, error))
-    }
-}
-
-/// Records a violation if a request ended with a response that raftlab's server cannot give to a correct client.
-fn check_reply<S: System>(processes: &Processes<S>, error: &RequestError) {
-    let reason = error.reason();
-    let is_impossible = matches!(reason, Reason::InvalidResponse { .. })
-        || matches!(reason.code(), Some(Code::Malformed | Code::Discarded | Code::NotFound));
-    if is_impossible && !processes.is_foreign() {
-        processes.run.add_first(Fact::ImpossibleReply(format!("a valid request failed: {reason}")));
-    }
+/// Returns an observer that records a violation for each response which raftlab's server cannot give to a correct client.
+pub fn reply_check<S: System>(processes: &Processes<S>) -> Option<FailureObserver> {
+    let run = Arc::clone(&processes.run);
+    let check = move |reason: &Reason| {
+        let is_impossible = matches!(reason, Reason::InvalidResponse { .. })
+            || matches!(reason.code(), Some(Code::Malformed | Code::Discarded | Code::NotFound));
+        if is_impossible {
+            run.add_first(Fact::ImpossibleReply(format!("a valid request failed: {reason}")));
+        }
+    };
+    (!processes.is_foreign()).then(|| FailureObserver(Arc::new(check)))
 }
 
 /// Returns the options of clients.
@@ -68,7 +58,10 @@ pub fn client<S: System>(
     let is_final = processes.is_foreign() && is_write && !(in_session && S::HAS_SESSIONS);
     let waits = is_final || processes.endpoints().len() == 1;
     let attempt_timeout = if waits { REQUEST_TIMEOUT } else { ATTEMPT_TIMEOUT };
-    S::client(&endpoints, Options { attempt_timeout, ..options(in_session, 0) })
+    S::client(
+        &endpoints,
+        Options { attempt_timeout, on_failure: reply_check(processes), ..options(in_session, 0) },
+    )
 }
 
 /// Sends a request from a new client, and records the outcome when it is known.
@@ -89,9 +82,9 @@ pub fn submit<S: System>(processes: &Processes<S>, name: &str, request: Request)
                     Action::Get => S::get(&mut client, key, *consistency).await,
                     write => client.operate(key, write).await,
                 };
-                load::outcome(result.inspect_err(|error| check_reply(&processes, error)))
+                load::outcome(result)
             }
-            Request::Backup => S::backup(&mut client).await,
+            Request::Backup => S::backup(&processes, &mut client).await,
             Request::Change(proposal) => S::change(&processes, *proposal).await,
         };
         processes.run.end_request(number, processes.run.now(), answer);
@@ -105,8 +98,9 @@ pub fn start<S: System>(processes: &Processes<S>, load: &Load) -> Result<(), Fai
     let (run, tally) = (Arc::clone(&processes.run), Arc::<Mutex<Tally>>::default());
     let plan = run.plan(load);
     let connect = |id| {
-        let client = S::client(&processes.endpoints(), options(true, plan.seed.wrapping_add(id)));
-        client.map(|client| CheckedClient { client, processes: processes.clone() })
+        let options =
+            Options { on_failure: reply_check(processes), ..options(true, plan.seed.wrapping_add(id)) };
+        S::client(&processes.endpoints(), options)
     };
     let counted = Arc::clone(&tally);
     let record = move |operation: &Operation| {

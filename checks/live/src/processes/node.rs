@@ -24,7 +24,7 @@ use raftlab_server::program::Flags;
 use raftlab_units::{Failure, exit};
 
 use self::links::{Links, Way};
-use super::clients::{CHANGE_TIMEOUT, client, written};
+use super::clients::{CHANGE_TIMEOUT, client, reply_check, written};
 use super::system::System;
 use super::{LOOKS_EVERY, Processes, Server, disks, nemesis};
 use crate::clock::Moment;
@@ -147,8 +147,8 @@ impl System for Node {
         Ok(Outcome::Read(read.value))
     }
 
-    async fn backup(client: &mut Client) -> Answer {
-        match download_store(client).await {
+    async fn backup(processes: &Processes<Node>, client: &mut Client) -> Answer {
+        match download_store(processes, client).await {
             Ok(()) => (Outcome::Done, None),
             Err(why) => (Outcome::Failed, Some(why)),
         }
@@ -239,18 +239,23 @@ pub async fn read<S: System<Client = Client>>(
 }
 
 /// Downloads the leader's store, and checks that it can be restored.
-async fn download_store(client: &mut Client) -> Result<(), String> {
+async fn download_store(processes: &Processes<Node>, client: &mut Client) -> Result<(), String> {
     let mut stream = client.snapshot().await.map_err(|reason| reason.to_string())?;
     let mut bytes = Vec::new();
     while let Some(piece) = stream.next().await.map_err(|reason| reason.to_string())? {
         bytes.extend_from_slice(&piece);
     }
-    Store::restore(&bytes[..], &Store::default()).map(drop).map_err(|error| error.to_string())
+
+    let Err(error) = Store::restore(&bytes[..], &Store::default()) else { return Ok(()) };
+    let problem = format!("a complete backup cannot be restored: {error}");
+    processes.run.add_first(Fact::ImpossibleReply(problem.clone()));
+    Err(problem)
 }
 
 /// Requests a membership change or a transfer of leadership.
 pub async fn change<S: System<Client = Client>>(processes: &Processes<S>, proposal: Proposal) -> Answer {
-    let options = Options { in_session: false, timeout: CHANGE_TIMEOUT, ..Options::default() };
+    let on_failure = reply_check(processes);
+    let options = Options { in_session: false, timeout: CHANGE_TIMEOUT, on_failure, ..Options::default() };
     let request = member_request(processes, proposal);
     match request.and_then(|request| Ok((request, S::client(&processes.endpoints(), options)?))) {
         Ok((request, mut client)) => written(client.change(&request).await.map(drop)),

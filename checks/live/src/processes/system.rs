@@ -134,7 +134,7 @@ pub trait System: fmt::Debug + Send + Sync + Sized + 'static {
     }
 
     /// Downloads the whole store, and checks it.
-    fn backup(_: &mut Self::Client) -> impl Future<Output = Answer> + Send {
+    fn backup(_: &Processes<Self>, _: &mut Self::Client) -> impl Future<Output = Answer> + Send {
         async { (Outcome::Failed, Some("the lab knows only raftlab's own snapshots".into())) }
     }
 

@@ -48,6 +48,8 @@ impl Client {
                 Ok(answer) => return Ok(answer),
                 Err(reason) => reason,
             };
+            self.observe(&reason);
+
             // This attempt had no effect if its session had expired, but earlier attempts may have had one.
             let may_be_done =
                 request.is_change && reason.may_be_done() && reason.code() != Some(Code::Expired);

@@ -20,7 +20,7 @@ use self::search::{EngineArgs, SearchArgs};
 
 /// Explores every reachable state of small Raft clusters, and prints the shortest execution that violates a property.
 ///
-/// Without a command, runs all checks with small bounds. This takes about two minutes on two cores.
+/// Without a command, runs all checks with small bounds. This takes two to three minutes on two cores.
 #[derive(Debug, Parser)]
 #[command(name = "check", version, after_help = EXAMPLES, max_term_width = 100)]
 pub struct Cli {

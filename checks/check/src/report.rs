@@ -23,6 +23,12 @@ use crate::commands::steps::RowReport;
 /// What `check steps` explores.
 pub(crate) const ONE_SERVER: &str = "one server under every input, against the rules of a step";
 
+/// The part of `check steps` that is no exhaustive search.
+const STEPS_LIMITS: &str = "sampled large clusters and long queues, on one server";
+
+/// The part of a server that the checks run.
+const SCOPE: &str = "scope   the core and its driver. `raftlab random` tests the server around them";
+
 /// Results of `check` and `check run`.
 pub(crate) struct Suite {
     pub worlds: Vec<WorldReport>,
@@ -104,8 +110,19 @@ impl Suite {
         let violated = self.worlds.iter().find(|world| world.verdict() == Verdict::Violated);
         lines.extend(violated.map(|world| format!("        {}: {}", world.check.name, world.explanation())));
         lines.push(format!("        {}", self.effort()));
-        lines.extend(premises::lines(verdict, &self.results()));
+        lines.extend(self.limits());
         fit(&(lines.join("\n") + "\n"))
+    }
+
+    /// Returns the lines that say what `VERIFIED` rests on, and what it leaves out.
+    fn limits(&self) -> Vec<String> {
+        let verdict = self.verdict();
+        let mut lines = premises::lines(verdict, &self.results());
+        if verdict == Verdict::Verified {
+            lines.extend((!self.rows.is_empty()).then(|| STEPS_LIMITS.to_string()));
+            lines.push(SCOPE.to_string());
+        }
+        lines
     }
 
     fn results(&self) -> Vec<&SearchResult> {
@@ -123,7 +140,7 @@ impl Suite {
         let about = "A world is a small cluster with limits, such as 3 servers, 2 terms and 1 crash. Each check explores \
                      every state that its worlds can reach.";
         let (title, text) = (verdict.explanation().to_string(), vec![self.effort() + ".", about.to_string()]);
-        let evidence = premises::lines(verdict, &self.results());
+        let evidence = self.limits();
         let mut parts = vec![Part { title, verdict: Some(verdict), text, evidence, ..Part::default() }];
         for worlds in self.checks() {
             let Check { name, explores, why, .. } = worlds[0].check;

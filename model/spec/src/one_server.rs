@@ -5,7 +5,10 @@
 //!
 //! A step that leaves the bounds is still checked, but the search does not go on from there. Peers with the same state
 //! count as one, because the core treats all names alike: the searches of whole clusters test that.
+//!
+//! [`bursts`] checks the same server far beyond these bounds, but only on a sample of inputs.
 
+pub mod bursts;
 mod host;
 mod inputs;
 mod lease;
@@ -28,6 +31,9 @@ const ME: NodeId = NodeId(1);
 const READS_MAX: u64 = 2;
 /// Highest round of heartbeats in a term.
 const ROUNDS_MAX: u64 = 2;
+/// Sizes that a server derives from packets of 1,500 bytes. A test in `raftlab-judge` keeps them up to date.
+const MESSAGE_BYTES: u64 = 1_219;
+const CHUNK_BYTES: u64 = 1_143;
 /// Distance between numbers that look equal if they are cut to 32 bits or fewer, or are used to select a bit.
 const FAR: u64 = 1 << 32;
 /// Lease with which a server starts, and a shorter one with which it can restart.
@@ -75,7 +81,7 @@ pub enum Extra {
     Leases,
     /// Ids that are 2^32 apart. Terms and rounds can also jump by that much, once.
     LargeNumbers,
-    /// The default [`Limits`]. Otherwise a window has room for two entries, and never grows.
+    /// The [`Limits`] of a server whose packets have 1,500 bytes. Otherwise a window has room for two entries, and never grows.
     DefaultLimits,
 }
 
@@ -86,6 +92,9 @@ use Extra::{
 
 /// The settings with which `raftlab-server` starts if it gets no options.
 pub const SHIPPED: &[Extra] = &[PreVote, Queue, Reads, DefaultLimits];
+
+/// The same settings, once the log is long enough to be compacted.
+const SHIPPED_WITH_SNAPSHOTS: &[Extra] = &[PreVote, Queue, Reads, DefaultLimits, Snapshots, FastChunks];
 
 /// The rows of the default check.
 pub const QUICK: &[Row] = &[
@@ -106,11 +115,13 @@ pub const QUICK: &[Row] = &[
     Row { voters: 3, terms: 1, entries: 3, with: &[LogReads] },
     Row { voters: 3, terms: 1, entries: 1, with: SHIPPED },
     Row { voters: 2, terms: 2, entries: 1, with: SHIPPED },
+    Row { voters: 2, terms: 1, entries: 1, with: SHIPPED_WITH_SNAPSHOTS },
     Row { voters: 3, terms: 2, entries: 2, with: &[Join] },
     Row { voters: 2, terms: 1, entries: 2, with: &[Join, Reads] },
     Row { voters: 1, terms: 2, entries: 2, with: &[Join, Snapshots, FastChunks] },
     Row { voters: 1, terms: 1, entries: 3, with: &[AnyRequest] },
     Row { voters: 3, terms: 1, entries: 1, with: &[Reads, Leases] },
+    Row { voters: 2, terms: 1, entries: 1, with: &[PreVote, Reads, Leases] },
     Row { voters: 2, terms: 2, entries: 1, with: &[Reads, Leases] },
     Row { voters: 2, terms: 1, entries: 1, with: &[Join, Reads, Leases] },
     Row { voters: 5, terms: 1, entries: 1, with: &[Reads, LargeNumbers] },
@@ -132,6 +143,8 @@ pub const DEEP: &[Row] = &[
     Row { voters: 3, terms: 2, entries: 2, with: &[Reads] },
     Row { voters: 3, terms: 2, entries: 1, with: SHIPPED },
     Row { voters: 3, terms: 1, entries: 2, with: &[Changes, Reads] },
+    // With four voters, a majority has two followers, whose promises can differ.
+    Row { voters: 4, terms: 1, entries: 1, with: &[Reads, Leases] },
     // With two entries, a round of heartbeats can follow a change.
     Row { voters: 2, terms: 1, entries: 2, with: &[Join, Reads, Leases] },
 ];
@@ -171,7 +184,8 @@ impl Row {
             window_bytes_max: window,
             ..Limits::default()
         };
-        let limits = if self.has(DefaultLimits) { Limits::default() } else { small };
+        let shipped = Limits { message_bytes: MESSAGE_BYTES, chunk_bytes: CHUNK_BYTES, ..Limits::default() };
+        let limits = if self.has(DefaultLimits) { shipped } else { small };
 
         let config = Config::new(ME, Voters::new(self.initial_voters())).expect("the row has a voter");
         config.with(features).with_limits(limits).expect("the limits are valid")
@@ -207,10 +221,12 @@ impl fmt::Display for Row {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let plural = if self.voters == 1 { "" } else { "s" };
         write!(f, "{} voter{plural} · terms <= {} · entries <= {}", self.voters, self.terms, self.entries)?;
-        if self.with == SHIPPED {
-            return f.write_str(" · the server's default settings");
+        let mut extras = self.with;
+        if let Some(others) = extras.strip_prefix(SHIPPED) {
+            f.write_str(" · default settings")?;
+            extras = others;
         }
-        for extra in self.with {
+        for extra in extras {
             f.write_str(match extra {
                 Changes => " · changes",
                 Join => " · new member",

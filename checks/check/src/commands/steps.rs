@@ -1,6 +1,8 @@
 //! `check steps`: holds one real server to the rules of a step, under every input.
 
 use std::fmt::Write;
+use std::sync::atomic::Ordering;
+use std::time::Instant;
 
 use raftlab_checker::catalogue::Tier;
 use raftlab_checker::search::{INTERRUPTED, Plan};
@@ -9,10 +11,12 @@ use raftlab_cli::console::fit;
 use raftlab_cli::rundir::RunDir;
 use raftlab_core::Rule;
 use raftlab_explorer::Explorer;
+use raftlab_spec::one_server::bursts::{self, BurstViolation, INPUTS_MAX, VOTERS_MAX};
 use raftlab_spec::one_server::{Broken, DEEP, Event, Host, OneServer, QUICK};
 use raftlab_units::Failure;
 use raftlab_units::format::grouped;
 use raftlab_viewer::Verdict;
+use rayon::prelude::*;
 use serde::Serialize;
 use serde_json::json;
 
@@ -24,6 +28,11 @@ use crate::report::{mark, paint};
 const KEY: &str = "`n1@3 L 0 [1@2]` is n1 in term 3, a leader (or F, C, P) with commitIndex 0 and entry 1 of term 2. `n2=0/2` is \
                    matchIndex and nextIndex, with `?` during a probe. `disk` is the leader's own matchIndex, `{n1 | n2}` a voter and \
                    a learner, and `incoming` the bytes held of a snapshot. The last step may leave the bounds";
+
+/// Number of walks with long bursts in the default tier. The deep tier has ten times as many.
+const WALKS: u64 = 24;
+/// Longest description of an event in a burst, in characters. A message can have thousands of entries.
+const EVENT_CHARS_MAX: usize = 160;
 
 /// Result of one row.
 #[derive(Serialize)]
@@ -55,8 +64,9 @@ pub(super) fn steps(args: &StepsArgs, context: &Context) -> Result<u8, Failure> 
             "within these bounds, the rules of a step hold without this guard. `check weaken` shows what it protects"
         }
         Verdict::Verified => {
-            "one server obeys the rules of a step within these bounds. `check prove` shows that the rules suffice for a \
-             cluster of any size. The rules for ReadIndex and leases are only checked, and not proved to suffice. \
+            "one server obeys the rules of a step within these bounds; the last row is only a sample, and the \
+             others assume that the core treats all server names alike. `check prove` shows that the rules suffice \
+             for a cluster of any size. The rules for ReadIndex and leases are only checked, and not proved to suffice. \
              Liveness is not covered"
         }
         Verdict::Violated => "a step breaks a rule that checks/PROPERTIES.md lists under Beyond bounds",
@@ -103,10 +113,87 @@ pub(super) fn search(
         context.print(WriteOut::Simple, &format!("{verdict}\tsteps\t{row}\t{states}\t{seconds:.1}\n"));
         rows.push(RowReport { bounds, verdict, states, broken });
         if verdict == Verdict::Violated {
-            break;
+            return Ok(rows);
         }
     }
+
+    // A limit that has ended a row would end the walks, too.
+    if RowReport::worst(&rows) != Verdict::Incomplete {
+        rows.push(sample_bursts(tier, without, plan, is_brief, context));
+    }
     Ok(rows)
+}
+
+/// Takes the walks with long bursts, and prints their result as one more row. Its states are the checked steps.
+fn sample_bursts(
+    tier: Tier,
+    without: Option<Rule>,
+    plan: &Plan,
+    is_brief: bool,
+    context: &Context,
+) -> RowReport {
+    let bounds = format!("sampled: {VOTERS_MAX} voters · bursts of {} inputs", grouped(INPUTS_MAX));
+    context.console.progress(|| bounds.clone());
+    let start = Instant::now();
+
+    let seeds = 0..if tier == Tier::Quick { WALKS } else { 10 * WALKS };
+    let is_late = || plan.timeout.is_some_and(|timeout| start.elapsed() > timeout);
+    let must_stop = || INTERRUPTED.load(Ordering::Relaxed) || is_late();
+    let walks: Vec<_> = seeds
+        .clone()
+        .into_par_iter()
+        .filter(|_| !must_stop())
+        .map(|seed| bursts::walk(seed, without))
+        .collect();
+
+    let is_complete = walks.len() == seeds.count();
+    let steps = walks.iter().flatten().sum();
+    let violation = walks.into_iter().find_map(Result::err);
+
+    let verdict = match violation {
+        Some(_) => Verdict::Violated,
+        None if is_complete => Verdict::Verified,
+        None => Verdict::Incomplete,
+    };
+    let mark = mark(verdict, &context.console);
+    if let Some(violation) = &violation {
+        context.print(WriteOut::Table, &fit(&format!("{mark} {}", describe_burst_violation(violation))));
+    } else if !is_brief {
+        context.print(WriteOut::Table, &fit(&format!("{mark} {bounds:63} {:>7} steps\n", grouped(steps))));
+    }
+    let seconds = start.elapsed().as_secs_f64();
+    context.print(WriteOut::Simple, &format!("{verdict}\tsteps\t{bounds}\t{steps}\t{seconds:.1}\n"));
+
+    let broken = violation.iter().flat_map(|violation| &violation.broken).map(|(name, _)| *name).collect();
+    RowReport { bounds, verdict, states: steps, broken }
+}
+
+/// Says which rules are broken at `place`, or that the core panics there.
+fn describe_problem(place: &str, broken: &[Broken], panic: Option<&str>) -> String {
+    let mut lines = Vec::new();
+    for (name, statement) in broken {
+        lines.push(format!("`{name}` is broken in {place}: {statement}"));
+    }
+    lines.extend(panic.map(|message| format!("The core panics in {place}: {message}")));
+    lines.join("\n  ")
+}
+
+/// Says what is wrong, and then lists the bursts that lead to it.
+fn describe_burst_violation(violation: &BurstViolation) -> String {
+    let place = format!("step {} of burst {}", violation.step, violation.bursts.len());
+    let mut text = describe_problem(&place, &violation.broken, violation.panic.as_deref());
+
+    let _ = writeln!(text, "\nserver  n1, one of {} voters", violation.voters);
+    for (number, burst) in (1..).zip(&violation.bursts) {
+        let _ = writeln!(text, "{number:4}  {burst}");
+    }
+
+    let mut event = violation.event.to_string();
+    if let Some((end, _)) = event.char_indices().nth(EVENT_CHARS_MAX) {
+        event.replace_range(end.., "…");
+    }
+    let _ = writeln!(text, "step    {event}");
+    text
 }
 
 /// Says what is wrong, and then shows the steps that lead to it.
@@ -116,13 +203,7 @@ fn describe_violation(
     broken: &[Broken],
     panic: Option<&str>,
 ) -> String {
-    let steps = path.len();
-    let mut lines = Vec::new();
-    for (name, statement) in broken {
-        lines.push(format!("`{name}` is broken in step {steps}: {statement}"));
-    }
-    lines.extend(panic.map(|message| format!("The core panics in step {steps}: {message}")));
-    let mut text = lines.join("\n  ");
+    let mut text = describe_problem(&format!("step {}", path.len()), broken, panic);
 
     let _ = writeln!(text, "\nbounds  {bounds}");
     for (number, (event, host)) in (1..).zip(path) {

@@ -164,6 +164,11 @@ impl Host {
         self.writing.is_some()
     }
 
+    /// Returns the index of the last entry that the state machine has applied.
+    pub(super) fn applied(&self) -> Index {
+        self.applied
+    }
+
     pub(super) fn has_chunks(&self) -> bool {
         !self.chunks.is_empty()
     }
@@ -254,6 +259,20 @@ impl Host {
         self.step(next, input, confirmed_records)
     }
 
+    /// Takes an input or finishes a write, without the copies that the rules need. Other events are ignored.
+    pub(super) fn take_unchecked(&mut self, event: &Event) {
+        let input = match event {
+            Event::Input(input) => Some(input.clone()),
+            Event::Sync => self.finish_write(),
+            _ => None,
+        };
+        let Some(input) = input else { return };
+
+        self.driver.step(self.now, input);
+        let output = self.driver.output();
+        self.carry_out(output);
+    }
+
     /// Passes an input to `next`, which is this server after what its disk has done, and checks the step.
     fn step(&self, mut next: Host, input: &Input, confirmed_records: usize) -> Option<Host> {
         let mut effects = Effects::default();
@@ -317,7 +336,10 @@ impl Host {
     /// Puts the current batch on the disk, and returns its confirmation.
     fn finish_write(&mut self) -> Option<Input> {
         let Ok(confirmation) = self.writing.take()?.write(|writes| {
-            self.disk = with_writes(&self.disk, writes).into();
+            let disk = Arc::make_mut(&mut self.disk);
+            for write in writes {
+                disk.apply(write);
+            }
             Ok::<(), Infallible>(())
         });
         self.queued = 0;
@@ -394,11 +416,18 @@ impl Host {
     fn effects_wait(&self, reaction: &Reaction, next: &Host) -> bool {
         let all_writes = self.pending().count() + reaction.effects.writes().len();
         let new_effects_need = if reaction.leads { 0 } else { all_writes };
-        let has_source = |effect: &Visible, waits_for: usize| {
-            let new_effects = visible(reaction.effects).map(|source| (source, new_effects_need));
-            let mut sources = new_effects.chain(self.held());
-            sources
-                .any(|(source, needs)| source == *effect && needs <= waits_for + reaction.confirmed_records)
+        let new_effects = visible(reaction.effects).map(|source| (source, new_effects_need));
+        let sources: Vec<(Visible, usize)> = self.held().chain(new_effects).collect();
+
+        // Effects mostly keep their order, so each search starts where the last one has ended.
+        let mut start = 0;
+        let mut has_source = |effect: &Visible, waits_for: usize| {
+            let found = (start..sources.len()).chain(0..start).find(|&position| {
+                let (source, needs) = &sources[position];
+                source == effect && *needs <= waits_for + reaction.confirmed_records
+            });
+            start = found.unwrap_or(0);
+            found.is_some()
         };
 
         leaving(reaction.output).all(|effect| has_source(&effect, 0))

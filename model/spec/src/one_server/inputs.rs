@@ -33,7 +33,8 @@ pub(super) fn all(row: &Row) -> Vec<Event> {
     }
     if row.has(Leases) {
         events.push(Event::Wait);
-        events.extend([ReadMode::Lease(LEASES[1]), ReadMode::Index].map(Event::RestartWith));
+        events.push(Event::RestartWith(ReadMode::Index));
+        events.extend(LEASES.map(|lease| Event::RestartWith(ReadMode::Lease(lease))));
     }
     if row.has(LargeNumbers) {
         events.push(Event::SkipRounds);

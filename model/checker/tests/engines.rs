@@ -9,9 +9,6 @@ use raftlab_model::{Setup, WITNESSES, Witness};
 
 use crate::share::{Share, long_test};
 
-/// Maximum number of states. Larger worlds are skipped.
-const STATES_MAX: u64 = 100_000;
-
 fn searched(scope: &Scope, plan: &Plan) -> SearchResult {
     let setup = Setup { liveness: Vec::new(), ..scope.setup() };
     search(scope.bounds, setup, plan, &|_| ()).unwrap_or_else(|error| panic!("{}: {error}", scope.bounds))
@@ -19,7 +16,8 @@ fn searched(scope: &Scope, plan: &Plan) -> SearchResult {
 
 /// Returns the small worlds with stateright's results. The explorer, which is faster, finds out which worlds are small.
 fn worlds(share: Share) -> Vec<(&'static Scope, SearchResult)> {
-    let quick = Plan { max_states: Some(STATES_MAX), without_symmetry: true, ..Plan::default() };
+    let states_max = if share == Share::All { 100_000 } else { 15_000 };
+    let quick = Plan { max_states: Some(states_max), without_symmetry: true, ..Plan::default() };
     let plan = Plan { engine: Engine::StaterightBfs, ..Plan::default() };
     let scopes = share.of(CHECKS.iter().flat_map(|check| check.quick));
     let small: Vec<_> = scopes.filter(|scope| searched(scope, &quick).report.limit.is_none()).collect();

@@ -7,7 +7,7 @@ use stateright::{Model, Property};
 
 struct Doorway;
 
-#[derive(Clone, Copy, Debug, Default, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Hash)]
 struct State {
     at_door: [bool; 2],
     is_through: bool,

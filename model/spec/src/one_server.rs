@@ -305,11 +305,10 @@ impl Model for OneServer {
         for (action, event) in self.events.iter().enumerate() {
             let is_possible = match event {
                 Event::Sync | Event::Crash { .. } | Event::RestartWith(_) => true,
-                Event::Wait | Event::SkipRounds => takes_input,
                 Event::Store | Event::FailToStore => !waits_for_write,
                 Event::Input(Input::Receive { from, .. }) => takes_input && !twins.contains(from),
                 Event::Input(Input::Read(id)) => takes_input && Some(*id) == unused_read_id(host),
-                Event::Input(_) => takes_input,
+                Event::Input(_) | Event::Wait | Event::SkipRounds => takes_input,
             };
             if is_possible {
                 actions.push(action);

@@ -17,7 +17,7 @@ use raftlab_viewer::{BYTES_MAX, Verdict, page_within};
 use rayon::prelude::*;
 
 use super::Context;
-use super::steps::{self, RowReport};
+use super::steps::{self, Output, RowReport};
 use crate::cli::{BoundsArgs, RunArgs};
 use crate::report::{ONE_SERVER, Suite, WorldReport, describe, mark};
 
@@ -78,23 +78,16 @@ pub(super) fn run(args: &RunArgs, context: &Context) -> Result<u8, Failure> {
     let overlaps = is_brief && args.search.threads.is_none() && args.search.common.max_memory.is_none();
     let run = Run { context, plan, dir: RunDir::create(common.out.as_deref(), "run")?, is_brief, overlaps };
     let start = Instant::now();
-    // The explorer uses all cores for each world. stateright's engines gain little from a second thread.
-    let worlds = if run.plan.engine == Engine::Explorer {
-        run.explore_in_order(&tasks)?
-    } else {
-        let explore = |task: &Task| run.explore(task, task.check.name).inspect(|report| run.print(report));
-        tasks.par_iter().map(explore).collect::<Result<_, _>>()?
-    };
+
     // The rows of one server have bounds of their own.
     let is_whole = args.check == "all" && args.world.is_none() && args.bounds == BoundsArgs::default();
-    let mut rows = Vec::new();
-    if is_whole && args.tier != Tier::Long && run.plan.engine == Engine::Explorer {
-        rows = steps::search(args.tier, None, &run.plan, is_brief, context)?;
-        context.print(
-            WriteOut::Table,
-            &fit(&format!("{} {:13}  {ONE_SERVER}\n", mark(RowReport::worst(&rows), console), "steps")),
-        );
-    }
+    let has_rows = is_whole && args.tier != Tier::Long && run.plan.engine == Engine::Explorer;
+    let (worlds, rows) = if has_rows {
+        run.explore_with_rows(&tasks, args.tier)?
+    } else {
+        (run.explore_all(&tasks)?, Vec::new())
+    };
+
     let suite = Suite { worlds, rows, seconds: start.elapsed().as_secs_f64() };
     let page = run.dir.write("index.html", &suite.page())?;
     if tasks.len() > 1 {
@@ -130,6 +123,53 @@ fn tasks(args: &RunArgs) -> Result<Vec<Task>, Failure> {
 }
 
 impl Run<'_> {
+    /// Explores the worlds, and searches the rows of `check steps`.
+    fn explore_with_rows(
+        &self,
+        tasks: &[Task],
+        tier: Tier,
+    ) -> Result<(Vec<WorldReport>, Vec<RowReport>), Failure> {
+        let output = if self.is_brief { Output::Brief(self.context) } else { Output::Full(self.context) };
+        let (worlds, rows) = if self.overlaps && tier == Tier::Quick {
+            self.explore_beside_rows(tasks, output)?
+        } else {
+            let worlds = self.explore_all(tasks)?;
+            (worlds, steps::search(tier, None, &self.plan, output)?)
+        };
+
+        let mark = mark(RowReport::worst(&rows), &self.context.console);
+        self.context.print(WriteOut::Table, &fit(&format!("{mark} {:13}  {ONE_SERVER}\n", "steps")));
+        Ok((worlds, rows))
+    }
+
+    /// A search leaves cores idle at its start and at its end. One more thread uses that time for the default rows.
+    fn explore_beside_rows(
+        &self,
+        tasks: &[Task],
+        output: Output,
+    ) -> Result<(Vec<WorldReport>, Vec<RowReport>), Failure> {
+        let plan = Plan { threads: 1, ..self.plan.clone() };
+        std::thread::scope(|scope| {
+            let searching = scope.spawn(|| steps::search(Tier::Quick, None, &plan, Output::Silent));
+            let worlds = self.explore_all(tasks)?;
+
+            let rows = searching.join().expect("the search catches panics of the core")?;
+            for row in &rows {
+                output.row(row);
+            }
+            Ok((worlds, rows))
+        })
+    }
+
+    fn explore_all(&self, tasks: &[Task]) -> Result<Vec<WorldReport>, Failure> {
+        // The explorer uses all cores for each world. stateright's engines gain little from a second thread.
+        if self.plan.engine == Engine::Explorer {
+            return self.explore_in_order(tasks);
+        }
+        let explore = |task: &Task| self.explore(task, task.check.name).inspect(|report| self.print(report));
+        tasks.par_iter().map(explore).collect()
+    }
+
     /// Explores one check after another, and prints the results in order.
     fn explore_in_order(&self, tasks: &[Task]) -> Result<Vec<WorldReport>, Failure> {
         let (start, mut reports) = (Instant::now(), Vec::new());

@@ -12,7 +12,7 @@ use raftlab_cli::rundir::RunDir;
 use raftlab_core::Rule;
 use raftlab_explorer::Explorer;
 use raftlab_spec::one_server::bursts::{self, BurstViolation, INPUTS_MAX, VOTERS_MAX};
-use raftlab_spec::one_server::{Broken, DEEP, Event, Host, OneServer, QUICK};
+use raftlab_spec::one_server::{Broken, DEEP, Event, Host, OneServer, QUICK, Row};
 use raftlab_units::Failure;
 use raftlab_units::format::grouped;
 use raftlab_viewer::Verdict;
@@ -40,8 +40,44 @@ pub(crate) struct RowReport {
     pub bounds: String,
     pub verdict: Verdict,
     pub states: u64,
+    seconds: f64,
     /// Names of the rules that the last step breaks.
     broken: Vec<&'static str>,
+    /// The violation in words, if there is one.
+    #[serde(skip)]
+    problem: Option<String>,
+}
+
+/// What a search prints while it runs.
+#[derive(Clone, Copy)]
+pub(super) enum Output<'a> {
+    Silent,
+    /// Its progress, and a violation.
+    Brief(&'a Context),
+    /// Its progress, and each row.
+    Full(&'a Context),
+}
+
+impl Output<'_> {
+    fn progress(self, line: impl FnOnce() -> String) {
+        if let Output::Brief(context) | Output::Full(context) = self {
+            context.console.progress(line);
+        }
+    }
+
+    pub fn row(self, row: &RowReport) {
+        let (Output::Brief(context) | Output::Full(context)) = self else { return };
+        let RowReport { bounds, verdict, states, seconds, .. } = row;
+        let mark = mark(*verdict, &context.console);
+
+        if let Some(problem) = &row.problem {
+            context.print(WriteOut::Table, &fit(&format!("{mark} {problem}")));
+        } else if matches!(self, Output::Full(_)) {
+            let line = format!("{mark} {bounds:63} {:>7} states\n", grouped(*states));
+            context.print(WriteOut::Table, &fit(&line));
+        }
+        context.print(WriteOut::Simple, &format!("{verdict}\tsteps\t{bounds}\t{states}\t{seconds:.1}\n"));
+    }
 }
 
 impl RowReport {
@@ -57,7 +93,7 @@ pub(super) fn steps(args: &StepsArgs, context: &Context) -> Result<u8, Failure> 
         args.without.as_deref().map(|name| Rule::named(name).ok_or_else(|| unknown(name))).transpose()?;
     let dir = RunDir::create(context.common.out.as_deref(), "steps")?;
     let plan = Plan { threads: rayon::current_num_threads(), ..Plan::default() };
-    let rows = search(args.tier, without, &plan, false, context)?;
+    let rows = search(args.tier, without, &plan, Output::Full(context))?;
     let verdict = RowReport::worst(&rows);
     let meaning = match verdict {
         Verdict::Verified if without.is_some() => {
@@ -77,95 +113,96 @@ pub(super) fn steps(args: &StepsArgs, context: &Context) -> Result<u8, Failure> 
     context.finish(&dir, json!({"schema": "raftlab-steps/1", "rows": rows}), verdict, false)
 }
 
-/// Searches the rows of a tier, up to the first violation. With `is_brief`, it prints only that one.
+/// Searches the rows of a tier, up to the first violation. Prints its progress and each row, unless `output` is silent.
 pub(super) fn search(
     tier: Tier,
     without: Option<Rule>,
     plan: &Plan,
-    is_brief: bool,
-    context: &Context,
+    output: Output,
 ) -> Result<Vec<RowReport>, Failure> {
-    let (console, mut rows) = (&context.console, Vec::new());
+    let mut rows = Vec::new();
     for row in if tier == Tier::Quick { QUICK } else { DEEP } {
-        let model = OneServer::new(*row, without);
-        let explorer = model.explorer().threads(plan.threads).interrupt(&INTERRUPTED);
-        let explorer = plan.max_states.into_iter().fold(explorer, Explorer::max_states);
-        let explorer = plan.max_depth.into_iter().fold(explorer, Explorer::max_depth);
-        let explorer = plan.timeout.into_iter().fold(explorer, Explorer::timeout);
-        let explorer = explorer
-            .on_progress(|so_far| console.progress(|| format!("{row} · {} states", grouped(so_far.states))));
-        let report = explorer.run().map_err(|error| Failure::internal(error.to_string()))?;
-        let (verdict, states, seconds) =
-            (report.verdict(), report.progress.states, report.progress.elapsed.as_secs_f64());
-        let bounds = row.to_string();
+        let report = search_row(row, without, plan, output)?;
+        output.row(&report);
 
-        let mut broken = Vec::new();
-        if let Some(violation) = report.violations().next() {
-            let path = model.replay(&violation.path);
-            broken = path.last().map_or(Vec::new(), |(_, host)| host.broken.clone());
-            let text = describe_violation(&bounds, &path, &broken, violation.message.as_deref());
-            context.print(WriteOut::Table, &fit(&format!("{} {text}", mark(verdict, console))));
-        } else if !is_brief {
-            let line = format!("{} {bounds:63} {:>7} states\n", mark(verdict, console), grouped(states));
-            context.print(WriteOut::Table, &fit(&line));
-        }
-        let broken = broken.iter().map(|(name, _)| *name).collect();
-        context.print(WriteOut::Simple, &format!("{verdict}\tsteps\t{row}\t{states}\t{seconds:.1}\n"));
-        rows.push(RowReport { bounds, verdict, states, broken });
-        if verdict == Verdict::Violated {
+        let is_violated = report.verdict == Verdict::Violated;
+        rows.push(report);
+        if is_violated {
             return Ok(rows);
         }
     }
 
     // A limit that has ended a row would end the walks, too.
     if RowReport::worst(&rows) != Verdict::Incomplete {
-        rows.push(sample_bursts(tier, without, plan, is_brief, context));
+        let report = sample_bursts(tier, without, plan, output);
+        output.row(&report);
+        rows.push(report);
     }
     Ok(rows)
 }
 
-/// Takes the walks with long bursts, and prints their result as one more row. Its states are the checked steps.
-fn sample_bursts(
-    tier: Tier,
-    without: Option<Rule>,
-    plan: &Plan,
-    is_brief: bool,
-    context: &Context,
-) -> RowReport {
+fn search_row(row: &Row, without: Option<Rule>, plan: &Plan, output: Output) -> Result<RowReport, Failure> {
+    let model = OneServer::new(*row, without);
+    let explorer = model.explorer().threads(plan.threads).interrupt(&INTERRUPTED);
+    let explorer = plan.max_states.into_iter().fold(explorer, Explorer::max_states);
+    let explorer = plan.max_depth.into_iter().fold(explorer, Explorer::max_depth);
+    let explorer = plan.timeout.into_iter().fold(explorer, Explorer::timeout);
+    let explorer = explorer
+        .on_progress(|so_far| output.progress(|| format!("{row} · {} states", grouped(so_far.states))));
+    let report = explorer.run().map_err(|error| Failure::internal(error.to_string()))?;
+
+    let bounds = row.to_string();
+    let mut broken = Vec::new();
+    let mut problem = None;
+    if let Some(violation) = report.violations().next() {
+        let path = model.replay(&violation.path);
+        broken = path.last().map_or(Vec::new(), |(_, host)| host.broken.clone());
+        problem = Some(describe_violation(&bounds, &path, &broken, violation.message.as_deref()));
+    }
+
+    Ok(RowReport {
+        bounds,
+        verdict: report.verdict(),
+        states: report.progress.states,
+        seconds: report.progress.elapsed.as_secs_f64(),
+        broken: names(&broken),
+        problem,
+    })
+}
+
+/// Takes the walks with long bursts, and returns their result as one more row. Its states are those that were checked.
+fn sample_bursts(tier: Tier, without: Option<Rule>, plan: &Plan, output: Output) -> RowReport {
     let bounds = format!("sampled: {VOTERS_MAX} voters · bursts of {} inputs", grouped(INPUTS_MAX));
-    context.console.progress(|| bounds.clone());
+    output.progress(|| bounds.clone());
     let start = Instant::now();
 
-    let seeds = 0..if tier == Tier::Quick { WALKS } else { 10 * WALKS };
+    let count = if tier == Tier::Quick { WALKS } else { 10 * WALKS };
     let is_late = || plan.timeout.is_some_and(|timeout| start.elapsed() > timeout);
     let must_stop = || INTERRUPTED.load(Ordering::Relaxed) || is_late();
-    let walks: Vec<_> = seeds
-        .clone()
-        .into_par_iter()
-        .filter(|_| !must_stop())
-        .map(|seed| bursts::walk(seed, without))
-        .collect();
+    let seeds = (0..count).into_par_iter().filter(|_| !must_stop());
+    let walks: Vec<_> = seeds.map(|seed| bursts::walk(seed, without)).collect();
 
-    let is_complete = walks.len() == seeds.count();
-    let steps = walks.iter().flatten().sum();
+    let is_complete = walks.len() as u64 == count;
+    let states = walks.iter().flatten().sum();
     let violation = walks.into_iter().find_map(Result::err);
-
     let verdict = match violation {
         Some(_) => Verdict::Violated,
         None if is_complete => Verdict::Verified,
         None => Verdict::Incomplete,
     };
-    let mark = mark(verdict, &context.console);
-    if let Some(violation) = &violation {
-        context.print(WriteOut::Table, &fit(&format!("{mark} {}", describe_burst_violation(violation))));
-    } else if !is_brief {
-        context.print(WriteOut::Table, &fit(&format!("{mark} {bounds:63} {:>7} steps\n", grouped(steps))));
-    }
-    let seconds = start.elapsed().as_secs_f64();
-    context.print(WriteOut::Simple, &format!("{verdict}\tsteps\t{bounds}\t{steps}\t{seconds:.1}\n"));
 
-    let broken = violation.iter().flat_map(|violation| &violation.broken).map(|(name, _)| *name).collect();
-    RowReport { bounds, verdict, states: steps, broken }
+    RowReport {
+        bounds,
+        verdict,
+        states,
+        seconds: start.elapsed().as_secs_f64(),
+        broken: violation.as_ref().map_or(Vec::new(), |violation| names(&violation.broken)),
+        problem: violation.as_deref().map(describe_burst_violation),
+    }
+}
+
+fn names(broken: &[Broken]) -> Vec<&'static str> {
+    broken.iter().map(|(name, _)| *name).collect()
 }
 
 /// Says which rules are broken at `place`, or that the core panics there.

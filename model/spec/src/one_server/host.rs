@@ -279,6 +279,11 @@ impl Host {
         next.driver.step_observed(self.now, input.clone(), |_, of_step| effects = of_step.clone());
         let output = next.driver.output();
 
+        // Many inputs are ignored. That is no step, so there is nothing to check.
+        if output == Output::default() && next == *self {
+            return None;
+        }
+
         // The driver can join messages with entries, so the rules judge these as they leave, too.
         let mut step = Step::new(self.raft(), input, next.raft(), &effects);
         step.add_messages(output.messages.iter().filter(|sent| has_entries(sent)));

@@ -31,7 +31,7 @@ use crate::commands::random_seed;
 use crate::commands::start::{BackendKind, RunOptions};
 
 /// Meaning of `VERIFIED` for random runs.
-const ONLY_A_SAMPLE: &str = "no violation in these runs, which are only a sample";
+const ONLY_A_SAMPLE: &str = "no violation in this random sample";
 
 /// One in this many runs is repeated, to make sure that the result is the same.
 const REPEATED: u64 = 20;

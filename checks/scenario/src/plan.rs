@@ -95,10 +95,11 @@ impl Plan {
             let limits = if stresses_leases { String::new() } else { small_limits(&mut random) };
             small_sizes(&mut random, duration) + &limits
         };
+        let drift_percent = random.choose(&[10, 15, 50, 50]);
         let flags = [
             format!("--election-timeout {election_ms}ms --heartbeat-interval {}ms", election_ms / heartbeats),
             format!("--pre-vote {pre_vote} --check-quorum {check_quorum} --disregard-votes {disregards}"),
-            format!("--read-mode {reads} {sizes}"),
+            format!("--read-mode {reads} --max-clock-drift {drift_percent}% {sizes}"),
             format!("--segment-bytes {}", random.choose(&[4 << 10, 64 << 10])),
             format!("--link-latency {}us..{}us --sync-latency 100us..{sync}us", link.0, link.1),
             format!("--pin-clients {stresses_leases} --max-inputs {INPUTS_MAX}"),
@@ -121,7 +122,8 @@ impl Plan {
         // Vary the pause between faults, so that some runs have few faults and others many.
         let (pause_ms, servers) = (random.between(100, 3000), servers.into());
         let requests = requests::draw(&mut random, duration, servers, &load);
-        let mut faults = Faults::new(random, servers, reads == "lease").draw(duration, pause_ms, false);
+        let lease_drift = (reads == "lease").then_some(drift_percent);
+        let mut faults = Faults::new(random, servers, lease_drift).draw(duration, pause_ms, false);
         // The rare checks must not be left out because too few servers remain.
         let keeps_servers = is_large || check == Check::OneLink;
         faults.retain(|(at, fault)| *at < duration && !(keeps_servers && lost_by(fault).is_some()));
@@ -145,7 +147,7 @@ impl Plan {
     /// Draws a plan for real processes with their usual settings: a soak test. It may run for hours, so the cluster is
     /// repaired after each episode of faults, and must recover each time.
     pub fn real(seed: u64, duration: Duration, servers: u64) -> Plan {
-        let faults = Faults::new(Random::new(seed), servers, false).draw(duration, 1500, true);
+        let faults = Faults::new(Random::new(seed), servers, None).draw(duration, 1500, true);
         let load = Load { keys: 64, rate: Some(200), ..Load::default() };
         let (flags, election) = (String::new(), Duration::from_secs(1));
         Plan {
@@ -290,7 +292,6 @@ fn small_limits(random: &mut Random) -> String {
         ("max-wait", ["1s", "3s"]),
         ("max-sessions", ["4", "6"]),
         ("applied-at-once", ["1", "5"]),
-        ("max-clock-drift", ["15%", "50%"]),
     ];
 
     let mut flags = String::new();

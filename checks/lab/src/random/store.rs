@@ -9,11 +9,11 @@ mod model;
 use std::fmt::Debug;
 use std::panic::catch_unwind;
 
-use raftlab_core::{Entry, Index, LogId, Term};
+use raftlab_core::{Entry, Index, LogId, Payload, Term};
 use raftlab_node::kv::{Applied, Store};
 use raftlab_node::peers::Peers;
 
-use self::load::{Load, SERVERS};
+use self::load::{Load, SERVERS, Step};
 use self::model::Model;
 
 /// Name of the property in a verdict.
@@ -60,11 +60,19 @@ fn play(seed: u64, apply: fn(&mut Store, &Entry) -> Applied) -> Result<(), Misma
     let mut older = (store.clone(), model.clone());
 
     while let Some(step) = load.next(&model) {
-        let index = Index(model.applied.index.0 + 1);
-        let entry = Entry { id: LogId::new(Term(1 + index.0 / 100), index), payload: step.payload() };
+        let entry = Entry { id: next_id(model.applied), payload: step.payload() };
+        let index = entry.id.index;
         let response = apply(&mut store, &entry);
         let expected = model.apply(entry.id, &step);
         compare("wrong response", &response, &expected, || format!("entry {index}, {step}"))?;
+
+        if let Some(length) = load.pause() {
+            for _ in 0..length {
+                let id = next_id(store.applied());
+                apply(&mut store, &Entry { id, payload: Payload::Noop });
+            }
+            model.apply(store.applied(), &Step::Noop);
+        }
 
         if load.one_in(ENTRIES_PER_SNAPSHOT) {
             compare_state("wrong state", &store, &model, &load)?;
@@ -81,6 +89,11 @@ fn play(seed: u64, apply: fn(&mut Store, &Entry) -> Applied) -> Result<(), Misma
 
     compare_state("wrong state", &store, &model, &load)?;
     round_trip(&store, &older.0, &model, &load).map(drop)
+}
+
+fn next_id(last: LogId) -> LogId {
+    let index = Index(last.index.0 + 1);
+    LogId::new(Term(1 + index.0 / 100), index)
 }
 
 /// Writes a snapshot of `store`, and returns the store that is restored from it.

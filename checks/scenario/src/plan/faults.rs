@@ -12,10 +12,6 @@ use super::random::Random;
 use crate::words::NAME_MAX;
 use crate::{DataFault, Fault, Proposal, Target};
 
-/// Maximum drift of one clock in parts per million, if servers read by lease. Leases tolerate 10 % between the fastest
-/// and the slowest clock.
-const DRIFT_PPM: u64 = 49_000;
-
 /// Random faults at increasing times.
 #[derive(Debug)]
 pub struct Faults {
@@ -23,8 +19,8 @@ pub struct Faults {
     initial_voters: u64,
     /// Highest number of a server so far: 4 after n4 has joined.
     joined: u64,
-    /// Whether servers read by lease. Then clocks drift only as far as leases tolerate, and some faults target leases.
-    reads_by_lease: bool,
+    /// Maximum drift of one clock in parts per million, if servers read by lease. Then some faults target leases.
+    lease_drift_ppm: Option<u64>,
     /// Initial servers that no fault has tried to remove or demote, and whose logs are intact.
     intact: BTreeSet<NodeId>,
     /// Whether a log was damaged. That happens once at most, because a server with a damaged log never returns.
@@ -34,11 +30,14 @@ pub struct Faults {
 }
 
 impl Faults {
-    /// Creates a generator for a cluster with the servers from n1 to n`initial_voters`.
-    pub fn new(random: Random, initial_voters: u64, reads_by_lease: bool) -> Faults {
+    /// Creates a generator for a cluster with the servers from n1 to n`initial_voters`. If they read by lease,
+    /// `lease_drift_percent` is their `--max-clock-drift`, and clocks drift almost that far apart.
+    pub fn new(random: Random, initial_voters: u64, lease_drift_percent: Option<u64>) -> Faults {
+        // Clocks with the rates 1 - x and 1 + x differ by the share d if x = d / (2 - d). Stay 7 % below that.
+        let lease_drift_ppm = lease_drift_percent.map(|percent| 930_000 * percent / (200 - percent));
         let (joined, intact) = (initial_voters, (1..=initial_voters).map(NodeId).collect());
         let (at, timeline) = (Duration::ZERO, Vec::new());
-        Faults { random, initial_voters, joined, reads_by_lease, intact, has_rotted: false, at, timeline }
+        Faults { random, initial_voters, joined, lease_drift_ppm, intact, has_rotted: false, at, timeline }
     }
 
     /// Returns the faults of episodes that start within `duration`, each with its time. If `repairs_each`, no fault
@@ -58,8 +57,11 @@ impl Faults {
     /// cases, they are still in force when the next episode starts.
     fn episode(&mut self, pause_ms: u64) {
         self.wait(pause_ms / 4, pause_ms);
-        if self.reads_by_lease && self.initial_voters > 1 && self.random.one_in(2) {
-            return self.attack_lease();
+        if let Some(drift_ppm) = self.lease_drift_ppm
+            && self.initial_voters > 1
+            && self.random.one_in(2)
+        {
+            return self.attack_lease(drift_ppm);
         }
         match self.random.below(18) {
             0 | 1 => self.crash(),
@@ -140,10 +142,10 @@ impl Faults {
     /// Cuts off a leader that may still read by its lease, while clients reach it. The other servers must not elect a
     /// new leader before the lease has expired. The old leader's clock runs as slow as allowed, and all others as fast
     /// as allowed.
-    fn attack_lease(&mut self) {
+    fn attack_lease(&mut self, drift_ppm: u64) {
         let slow = self.server();
         for server in self.servers() {
-            let ppm = if server == slow { 1_000_000 - DRIFT_PPM } else { 1_000_000 + DRIFT_PPM };
+            let ppm = if server == slow { 1_000_000 - drift_ppm } else { 1_000_000 + drift_ppm };
             self.skew(server, ppm);
         }
         self.add(Fault::Propose(Proposal::MoveLeader(slow)));
@@ -288,8 +290,8 @@ impl Faults {
 
     fn wrong_clock(&mut self) {
         let server = self.server();
-        if self.reads_by_lease {
-            let ppm = 1_000_000 - DRIFT_PPM + self.random.below(2 * DRIFT_PPM);
+        if let Some(drift_ppm) = self.lease_drift_ppm {
+            let ppm = 1_000_000 - drift_ppm + self.random.below(2 * drift_ppm);
             return self.skew(server, ppm);
         }
         if self.random.one_in(2) {

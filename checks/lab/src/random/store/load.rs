@@ -96,6 +96,11 @@ impl Load {
         })
     }
 
+    /// Now and then, returns a number of entries during which no client sends anything. Sessions grow old in that time.
+    pub fn pause(&mut self) -> Option<u64> {
+        self.one_in(2_000).then(|| self.pick(&[1_100, 140_000, 140_000, 1_100_000]))
+    }
+
     pub fn one_in(&mut self, count: usize) -> bool {
         self.below(count) == 0
     }

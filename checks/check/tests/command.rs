@@ -220,7 +220,7 @@ fn a_search_can_be_saved_and_resumed() {
 #[test]
 fn every_large_world_can_be_searched() {
     for tier in ["deep", "long"] {
-        let started = check(tier, &["run", "all", "--tier", tier, "--max-states", "100", "-w", "simple"]);
+        let started = check(tier, &["run", "all", "--tier", tier, "--max-states", "500", "-w", "simple"]);
         let lines = String::from_utf8_lossy(&started.stdout).into_owned();
         assert_eq!(exit(&started), 3, "{lines}");
         assert!(lines.contains("INCOMPLETE") && !lines.contains("ERROR"), "{lines}");

@@ -373,7 +373,7 @@ fn damaged_checkpoints_are_rejected() {
             fs::write(scratch.file(), bytes).expect("a file");
             reason(run(&resumed(&model, mode, &scratch)))
         };
-        for at in (0..original.len()).step_by(original.len().div_ceil(500)) {
+        for at in (0..original.len()).step_by(original.len().div_ceil(4_000)) {
             for flip in [1, 0x80] {
                 let mut damaged = original.clone();
                 damaged[at] ^= flip;

@@ -23,7 +23,7 @@ use crate::commands::steps::RowReport;
 /// What `check steps` explores.
 pub(crate) const ONE_SERVER: &str = "one server under every input, against the rules of a step";
 
-/// The part of `check steps` that is no exhaustive search.
+/// The part of `check steps` that is only sampled.
 const STEPS_LIMITS: &str = "sampled large clusters and long queues, on one server";
 
 /// The part of a server that the checks run.

@@ -68,7 +68,7 @@ pub struct Options {
     pub on_failure: Option<FailureObserver>,
 }
 
-/// A function that is told why an attempt has failed.
+/// Callback that receives the reason for each failed attempt.
 #[derive(Clone)]
 pub struct FailureObserver(pub Arc<dyn Fn(&Reason) + Send + Sync>);
 

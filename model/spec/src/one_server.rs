@@ -93,7 +93,7 @@ use Extra::{
 /// The settings with which `raftlab-server` starts if it gets no options.
 pub const SHIPPED: &[Extra] = &[PreVote, Queue, Reads, DefaultLimits];
 
-/// The same settings, once the log is long enough to be compacted.
+/// The server's default settings, with snapshots.
 const SHIPPED_WITH_SNAPSHOTS: &[Extra] = &[PreVote, Queue, Reads, DefaultLimits, Snapshots, FastChunks];
 
 /// The rows of the default check.

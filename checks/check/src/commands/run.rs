@@ -142,7 +142,7 @@ impl Run<'_> {
         Ok((worlds, rows))
     }
 
-    /// A search leaves cores idle at its start and at its end. One more thread uses that time for the default rows.
+    /// Explores the worlds while one more thread searches the default rows. Each world leaves a core idle for a while.
     fn explore_beside_rows(
         &self,
         tasks: &[Task],

@@ -48,7 +48,7 @@ pub(crate) struct RowReport {
     problem: Option<String>,
 }
 
-/// What a search prints while it runs.
+/// Amount of output during a search.
 #[derive(Clone, Copy)]
 pub(super) enum Output<'a> {
     Silent,

@@ -87,8 +87,8 @@ impl<N: Node> Nodes<N> {
             && by_type.read().get(message.first_word()).is_some_and(|highest| Age::of(term, raft) > *highest)
     }
 
-    /// Returns whether a node ignores those of the dropped messages that [`Node::is_dead`] has to answer for. The others
-    /// are too old, and [`Nodes::correct_lifetimes`] tests them.
+    /// Returns whether a node ignores the messages that were dropped because of [`Node::is_dead`]. Messages that are too
+    /// old are skipped here: [`Nodes::correct_lifetimes`] tests them.
     pub(super) fn ignores_declared_dead(
         &self,
         id: Id,

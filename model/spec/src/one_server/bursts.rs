@@ -54,7 +54,7 @@ enum Burst {
     Changes(u64),
     /// Messages of another leader, with one entry each.
     Entries(u64),
-    /// The same, but each entry is a configuration.
+    /// Messages of another leader, with one configuration each.
     Configurations(u64),
     /// One message of a new leader, whose entries replace some of those that are not committed.
     Overwrite(u64),

@@ -38,7 +38,7 @@ pub fn preventing(bug: HostBug) -> Option<Code> {
         Bug::EffectsOutliveApplied | Bug::CommittedTakenForApplied => (stream, "Ok((Store { applied,"),
         Bug::ApplyErrorSwallowed => (store, "entries are applied in order"),
         Bug::SnapshotWithoutSessions => (stream, "&Head { applied, sessions"),
-        Bug::WipedServerReturns => (source!("node/src/amnesia.rs"), "return Err(Amnesia {"),
+        Bug::WipedServerReturns => (source!("node/src/amnesia.rs"), "let proof = Amnesia {"),
         Bug::NowSampledBeforeReceive => (source!("server/src/process/core_thread.rs"), "step(self.now(), input)"),
         Bug::ClockStopsInPause => (source!("server/src/process/shared.rs"), "self.started.elapsed()"),
     };

@@ -72,7 +72,14 @@ pub fn execute(
     stderr: &mut dyn Write,
 ) -> Result<(), Failure> {
     let mut context = Context { flags, endpoints: Vec::new(), stdout, stderr };
-    if !matches!(command, Command::Wal(_) | Command::Snapshot(SnapshotCommand::Restore(_))) {
+    let is_offline = matches!(
+        command,
+        Command::Wal(_)
+            | Command::Snapshot(
+                SnapshotCommand::Restore(_) | SnapshotCommand::Save { data_dir: Some(_), .. }
+            )
+    );
+    if !is_offline {
         let list = context.flags.endpoints.clone().or_else(default_endpoints);
         context.endpoints = endpoints(list.as_deref().unwrap_or(DEFAULT_ENDPOINT))?;
     }
@@ -99,7 +106,12 @@ impl Context<'_> {
             Command::Endpoint(EndpointCommand::Health) => self.health().await,
             Command::Member(command) => self.member(command).await,
             Command::MoveLeader { to } => self.move_leader(to).await,
-            Command::Snapshot(SnapshotCommand::Save { file }) => self.save_snapshot(&file).await,
+            Command::Snapshot(SnapshotCommand::Save { file, data_dir: None }) => {
+                self.save_snapshot(&file).await
+            }
+            Command::Snapshot(SnapshotCommand::Save { file, data_dir: Some(dir) }) => {
+                self.salvage_snapshot(&file, &dir)
+            }
             Command::Snapshot(SnapshotCommand::Restore(args)) => self.restore_snapshot(&args),
             Command::Wal(WalCommand::Dump { dir }) => self.dump(&dir),
             Command::Wal(WalCommand::Verify { dir }) => self.verify(&dir),

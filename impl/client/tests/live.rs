@@ -90,15 +90,12 @@ fn a_restored_cluster_has_the_saved_data_and_ignores_the_old_servers() {
     done(&cluster, &["put", "a", "saved"]);
     done(&cluster, &["snapshot", "save", &file]);
     done(&cluster, &["put", "a", "later"]);
-    // The new servers get the names, the addresses, the key and even the token of the old ones.
+    // The new servers get the names, the addresses and the key of the old ones.
     let start_restored = |cluster: &mut Cluster, at: usize| {
         let (name, members) = (format!("n{}", at + 1), cluster.initial_cluster());
         let dir = cluster.dir.join(format!("new-{name}")).display().to_string();
         let flags = ["--name", &name, "--data-dir", &dir, "--initial-cluster", &members];
-        let printed = done(
-            cluster,
-            &[&["snapshot", "restore", &file, "--initial-cluster-token", "raftlab"], &flags[..]].concat(),
-        );
+        let printed = done(cluster, &[&["snapshot", "restore", &file], &flags[..]].concat());
         let mut command = node();
         command.args(printed.split_whitespace().skip(1)).arg("--cluster-key-file").arg(cluster.key_file());
         cluster.start_with(at, command.args(["--listen-http", &cluster.http[at].to_string()]));

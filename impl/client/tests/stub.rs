@@ -390,6 +390,7 @@ impl State {
         };
         let others = self.members.iter().enumerate().filter(|(at, _)| leads && *at != server_index);
         StatusDocument {
+            founding_id: None,
             server: format!("n{}", server_index + 1),
             cluster: "00c1".into(),
             version: "0.1.0".into(),

@@ -12,13 +12,23 @@
 //!
 //! 1. A server drops all messages of a peer, votes included, until the peer shows that its log has the write that this
 //!    server knows of.
-//! 2. A server that is told of a write which its log lacks exits.
+//! 2. A server that is told of a write which its log lacks drops that datagram. If the sender is a current member of its
+//!    own cluster, the server exits. It saves the proof in its log, and never starts from that log again.
 //!
 //! Followers send each other no Raft messages, so servers also exchange *greetings*: datagrams without a message.
 //!
 //! **No false alarms.** A write is announced only after its sync. And truncating conflicting entries is one more write,
 //! which takes back none of the earlier ids. If a peer has only seen a server start with an empty directory, as after a
 //! missing mount, then the server may return with its older log.
+//!
+//! # Strangers
+//!
+//! A new cluster may have the names, addresses, token and key of an old one, whose machines may boot again. So every
+//! datagram also names its sender's [`FoundingId`], and a server ignores those of another cluster.
+//!
+//! A new server has no founding id yet. It learns it from its store, or from a datagram. It believes only a leader, a
+//! member, or a server that its `--initial-cluster` lists. Until then, it cannot know who the current members are, so
+//! the listed servers may accuse it, too.
 //!
 //! # What cannot be detected
 //!
@@ -27,22 +37,26 @@
 //! after an acknowledged write is gone:
 //!
 //! - The cluster has one server, or all servers lose their directories together.
+//! - A majority of the initial members returns empty, and elects a leader before it hears from another server. That
+//!   cannot be told from the start of a new cluster, and so it is one. It never touches the data of the survivors.
 //! - The reachable peers have never heard from the server: they were down or cut off since its first start, or since
 //!   they joined.
 //! - The server starts from a copy, and the reachable peers last heard from it before that copy was made.
 //! - The witness crashes before it saves what it heard. It saves with its next write, at once if the writer's
 //!   incarnation is new to it, and otherwise within an election timeout.
 //!
-//! Copies of all directories fit together only if all servers were stopped while the copies were made. To start from
-//! others, accepting the loss, every server must [forget its peers](AmnesiaGuard::forget_peers) once.
+//! Copies of all directories fit together only if all servers were stopped while the copies were made. In every other
+//! case, a cluster that has lost its majority continues as a new one, from a [`backup`](crate::backup).
 
 use std::collections::BTreeMap;
 
-use raftlab_core::{NodeId, Time, Timing};
+use raftlab_core::{Body, NodeId, Time, Timing};
 use serde::{Deserialize, Serialize};
 
 use crate::disk::Disk;
+use crate::kv::FoundingId;
 use crate::wal::{Wal, WriteError};
+use crate::wire::Received;
 
 /// Id of one synced write to a server's log. The default stands for no write.
 ///
@@ -62,6 +76,10 @@ pub struct KnownWrites {
     own: Vec<WriteId>,
     /// Last write that each peer has announced.
     peers: BTreeMap<NodeId, WriteId>,
+    /// Founding id of the cluster, once this server knows it.
+    founding_id: Option<FoundingId>,
+    /// Proof that this log lacks synced writes, if a member has given one.
+    refusal: Option<Amnesia>,
 }
 
 /// Statements about synced writes, which every datagram carries.
@@ -73,10 +91,12 @@ pub struct Claims {
     pub earlier: WriteId,
     /// Last write of the receiver that the sender knows of.
     pub of_receiver: WriteId,
+    /// Founding id of the sender's cluster, if the sender knows it.
+    pub founding_id: Option<FoundingId>,
 }
 
 /// Proof that this server has lost synced writes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[error(
     "{server} has lost data that it had synced: {witness} knows of write {} to its log, which this log lacks",
     lost.number
@@ -90,6 +110,17 @@ pub struct Amnesia {
     pub lost: WriteId,
 }
 
+/// Reason why a guard did not start.
+#[derive(Debug, thiserror::Error)]
+pub enum GuardError {
+    /// The first write of a new log failed.
+    #[error(transparent)]
+    Disk(#[from] WriteError),
+    /// The log contains the proof that it lacks synced writes.
+    #[error(transparent)]
+    Refused(Amnesia),
+}
+
 /// Applies the rules of this module for one incarnation of a server. All times are on one clock of its host.
 #[derive(Debug)]
 pub struct AmnesiaGuard {
@@ -98,12 +129,14 @@ pub struct AmnesiaGuard {
     timing: Timing,
     /// Own writes that are synced, and the peers' writes as far as this server has heard of them.
     known: KnownWrites,
-    /// Writes of peers that the log does not contain yet.
-    unsaved: BTreeMap<NodeId, WriteId>,
+    /// The part of `known` that the log does not contain yet.
+    unsaved: KnownWrites,
     /// Time by which `unsaved` should be in the log; `None` if it is empty.
     save_at: Option<Time>,
     /// Other members of the cluster.
     members: Vec<NodeId>,
+    /// Servers that `--initial-cluster` lists.
+    listed: Vec<NodeId>,
     contacts: BTreeMap<NodeId, Contact>,
 }
 
@@ -131,15 +164,27 @@ impl WriteId {
 }
 
 impl KnownWrites {
-    /// Returns whether no write is known.
+    /// Returns whether nothing is known.
     pub fn is_empty(&self) -> bool {
-        self.own.is_empty() && self.peers.is_empty()
+        *self == KnownWrites::default()
+    }
+
+    /// Returns the founding id of the cluster, if the server has learned it.
+    pub fn founding_id(&self) -> Option<FoundingId> {
+        self.founding_id
+    }
+
+    /// Returns the proof that the log lacks synced writes, if a member has given one.
+    pub fn refusal(&self) -> Option<Amnesia> {
+        self.refusal
     }
 
     /// Adds later writes.
     pub fn extend(&mut self, later: &KnownWrites) {
         self.extend_own(later);
         self.peers.extend(&later.peers);
+        self.founding_id = self.founding_id.or(later.founding_id);
+        self.refusal = self.refusal.or(later.refusal);
     }
 
     fn extend_own(&mut self, later: &KnownWrites) {
@@ -161,34 +206,80 @@ impl KnownWrites {
 
 impl AmnesiaGuard {
     /// Creates the guard of a server that has just opened its log. Makes the first write if the log is new.
-    /// `incarnation` must be higher than that of every earlier start, also of those whose directory was lost.
+    ///
+    /// `incarnation` must be higher than that of every earlier start, also of those whose directory was lost. `listed`
+    /// are the servers that `--initial-cluster` names.
     ///
     /// # Errors
     ///
-    /// Returns the disk's error.
-    pub fn start<D: Disk>(wal: &mut Wal<D>, incarnation: u64, timing: Timing) -> Result<Self, WriteError> {
+    /// Returns the disk's error, or the proof with which an earlier start from this log was refused.
+    pub fn start<D: Disk>(
+        wal: &mut Wal<D>,
+        incarnation: u64,
+        listed: Vec<NodeId>,
+        timing: Timing,
+    ) -> Result<Self, GuardError> {
+        if let Some(proof) = wal.known_writes().refusal {
+            return Err(GuardError::Refused(proof));
+        }
         if wal.known_writes().own.is_empty() {
             let first = WriteId { incarnation, number: 1 };
-            wal.write_with(&[], &KnownWrites { own: vec![first], peers: BTreeMap::new() })?;
+            wal.write_with(&[], &KnownWrites { own: vec![first], ..KnownWrites::default() })?;
         }
+
         Ok(AmnesiaGuard {
             server: wal.identity().server,
             incarnation,
             timing,
             known: wal.known_writes().clone(),
-            unsaved: BTreeMap::new(),
+            unsaved: KnownWrites::default(),
             save_at: None,
             members: Vec::new(),
+            listed,
             contacts: BTreeMap::new(),
         })
     }
 
-    /// Forgets all writes of peers, so that this server accepts them with whatever data they have now. This is unsafe:
-    /// acknowledged writes may be lost.
-    pub fn forget_peers(&mut self) {
-        self.known.peers.values_mut().for_each(|write| *write = WriteId::default());
-        self.unsaved.clone_from(&self.known.peers);
-        self.save_at = Some(Time(0));
+    /// Returns the founding id of the cluster, if this server knows it.
+    pub fn founding_id(&self) -> Option<FoundingId> {
+        self.known.founding_id
+    }
+
+    /// Notes the founding id of the cluster. Only the first one counts. A host calls this when its store has one.
+    pub fn set_founding_id(&mut self, founding_id: FoundingId) {
+        if self.known.founding_id.is_none() {
+            self.known.founding_id = Some(founding_id);
+            self.unsaved.founding_id = Some(founding_id);
+            self.save_at = Some(Time(0));
+        }
+    }
+
+    /// Returns the proof that this server has lost data, once a member has given one. The host must then save it
+    /// ([`begin_write`](AmnesiaGuard::begin_write)), and exit.
+    pub fn refusal(&self) -> Option<Amnesia> {
+        self.known.refusal
+    }
+
+    /// Returns whether a datagram comes from another cluster, or from one that this server has no reason to trust. Such
+    /// a datagram must have no effect at all.
+    pub fn is_from_stranger(&self, received: &Received) -> bool {
+        let Some(theirs) = received.header.claims.founding_id else { return false };
+        if let Some(ours) = self.known.founding_id {
+            return ours != theirs;
+        }
+
+        let body = received.message.as_ref().map(|message| &message.body);
+        let is_leader = matches!(body, Some(Body::AppendEntries { .. } | Body::InstallSnapshot(_)));
+        !is_leader && !self.members.contains(&received.from) && !self.listed.contains(&received.from)
+    }
+
+    /// Returns whether a datagram shows that its sender still has the write that this server knows of.
+    pub fn is_from_intact_log(&self, received: &Received) -> bool {
+        let Claims { last, earlier, .. } = received.header.claims;
+        let known = self.known.peers.get(&received.from).copied().unwrap_or_default();
+        // If the process that made the known write announces an earlier one, its datagram was only overtaken.
+        received.incarnation == known.incarnation
+            || [last, earlier].iter().any(|write| write.implies(known) || write.predates_empty_log(known))
     }
 
     /// Returns the claims for a datagram that is sent to `peer` now.
@@ -205,28 +296,61 @@ impl AmnesiaGuard {
             _ => own.iter().nth_back(1),
         };
         let earlier = earlier.copied().unwrap_or_default();
-        Claims { last, earlier, of_receiver: self.known.peers.get(&peer).copied().unwrap_or_default() }
+        let of_receiver = self.known.peers.get(&peer).copied().unwrap_or_default();
+        Claims { last, earlier, of_receiver, founding_id: self.known.founding_id }
     }
 
-    /// Checks the claims of a datagram from this incarnation of `peer`. Returns whether its message may be used.
+    /// Checks the claims of a datagram. Returns whether its message may be used.
     ///
     /// # Errors
     ///
-    /// Returns the proof if this server has lost synced writes. Then it must exit.
-    pub fn receive(
-        &mut self,
-        (peer, incarnation): (NodeId, u64),
-        Claims { last, earlier, of_receiver }: Claims,
-        now: Time,
-    ) -> Result<bool, Amnesia> {
-        let is_harmless = self.known.own.first().is_some_and(|first| first.predates_empty_log(of_receiver));
-        if !is_harmless && !self.known.last_of(of_receiver.incarnation).implies(of_receiver) {
-            return Err(Amnesia { server: self.server, witness: peer, lost: of_receiver });
+    /// Returns the [`refusal`](AmnesiaGuard::refusal) if this server has lost synced writes.
+    pub fn receive(&mut self, received: &Received, now: Time) -> Result<bool, Amnesia> {
+        if let Some(proof) = self.known.refusal {
+            return Err(proof);
         }
+        if self.is_from_stranger(received) {
+            return Ok(false);
+        }
+
+        let claims = received.header.claims;
+        if self.lacks(claims.of_receiver) {
+            if !self.may_accuse(received.from, claims.founding_id) {
+                return Ok(false);
+            }
+            let proof = Amnesia { server: self.server, witness: received.from, lost: claims.of_receiver };
+            self.known.refusal = Some(proof);
+            self.unsaved.refusal = Some(proof);
+            return Err(proof);
+        }
+
+        let is_intact = self.is_from_intact_log(received);
+        self.note_claims(received.from, claims, is_intact, now);
+        if is_intact && let Some(founding_id) = claims.founding_id {
+            self.set_founding_id(founding_id);
+        }
+        Ok(is_intact)
+    }
+
+    /// Returns whether this server's log lacks a write that it should have.
+    fn lacks(&self, write: WriteId) -> bool {
+        let is_harmless = self.known.own.first().is_some_and(|first| first.predates_empty_log(write));
+        !is_harmless && !self.known.last_of(write.incarnation).implies(write)
+    }
+
+    /// Returns whether the word of `peer`, which has this founding id, is enough to stop this server.
+    fn may_accuse(&self, peer: NodeId, founding_id: Option<FoundingId>) -> bool {
+        let is_member = self.members.contains(&peer);
+        match self.known.founding_id {
+            Some(ours) => is_member && founding_id == Some(ours),
+            None => is_member || self.listed.contains(&peer),
+        }
+    }
+
+    /// Notes what `peer` knows of this server. If its log is intact, also notes its last write.
+    fn note_claims(&mut self, peer: NodeId, claims: Claims, is_intact: bool, now: Time) {
+        let Claims { last, of_receiver, .. } = claims;
         let known = self.known.peers.get(&peer).copied().unwrap_or_default();
-        // If the process that made the known write announces an earlier one, its datagram was only overtaken.
-        let is_intact = incarnation == known.incarnation
-            || [last, earlier].iter().any(|write| write.implies(known) || write.predates_empty_log(known));
         let contact = self.contacts.entry(peer).or_default();
         contact.knows = of_receiver;
         // A server that has not joined, and has made only its first write, has nothing to lose. It may start anew.
@@ -235,12 +359,11 @@ impl AmnesiaGuard {
         contact.is_urgent |= !is_intact || matters(own) && of_receiver.incarnation < own.incarnation;
         if is_intact && matters(last) && last.number > known.number {
             self.known.peers.insert(peer, last);
-            self.unsaved.insert(peer, last);
+            self.unsaved.peers.insert(peer, last);
             let is_new = last.incarnation != known.incarnation;
             let due = if is_new { now } else { now.after(self.timing.election()) };
             self.save_at = Some(self.save_at.map_or(due, |earlier| earlier.min(due)));
         }
-        Ok(is_intact)
     }
 
     /// Returns the peers to greet now. `members` are the other servers of the cluster. Call this after the messages of
@@ -273,7 +396,7 @@ impl AmnesiaGuard {
         self.save_at = None;
         KnownWrites {
             own: Vec::from_iter(has_raft_writes.then_some(next)),
-            peers: std::mem::take(&mut self.unsaved),
+            ..std::mem::take(&mut self.unsaved)
         }
     }
 

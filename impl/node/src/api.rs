@@ -242,6 +242,9 @@ pub struct StatusDocument {
     pub server: String,
     /// Cluster id, in hexadecimal.
     pub cluster: String,
+    /// Founding id of the cluster, in hexadecimal digits. It tells clusters with the same token apart. `None` until the
+    /// server has applied the first entries.
+    pub founding_id: Option<String>,
     /// Version of the program.
     pub version: String,
     /// Process id; 0 in a simulator.

@@ -20,7 +20,7 @@ use std::sync::Arc;
 
 use raftlab_core::{Entry, Index, LogId, NodeId, Payload, SessionId, SessionOutcome, Sessions};
 
-pub use self::command::{Bytes, Command, Malformed, MemberChange, Operation, Response};
+pub use self::command::{Bytes, Command, FoundingId, Malformed, MemberChange, Operation, Response};
 pub use self::stream::{RestoreError, Summary};
 use crate::peers::Peers;
 
@@ -28,6 +28,9 @@ const SHARDS: usize = 256;
 
 /// Maximum number of open sessions. Every client has one.
 pub const SESSIONS_MAX: NonZeroUsize = NonZeroUsize::new(10_000).expect("not 0");
+
+/// Limit for the offset of session ids. With it, an id stays below 2^53, so that every JSON library reads it exactly.
+const SESSION_OFFSET_LIMIT: u64 = 1 << 52;
 
 /// Keys and values, client sessions, and the addresses of the servers.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -41,6 +44,7 @@ pub struct Store {
     removed: BTreeSet<NodeId>,
     /// Change that the last applied entry has prepared, if any.
     prepared: Option<MemberChange>,
+    founding_id: Option<FoundingId>,
 }
 
 type Shard = BTreeMap<Bytes, Stored>;
@@ -65,7 +69,7 @@ pub struct Pair {
 /// Result of applying an entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Applied {
-    /// The entry contains no command of a client: it is a no-op, or part of a membership change.
+    /// The entry contains no command of a client: it is a no-op, the founding id, or part of a membership change.
     Nothing,
     /// A session was opened.
     Opened(SessionId),
@@ -98,7 +102,15 @@ impl Store {
     pub fn new(sessions_max: NonZeroUsize, peers: Peers) -> Store {
         let shards = (0..SHARDS).map(|_| Arc::default()).collect();
         let sessions = Arc::new(Sessions::new(sessions_max));
-        Store { applied: LogId::ZERO, shards, sessions, peers, removed: BTreeSet::new(), prepared: None }
+        Store {
+            applied: LogId::ZERO,
+            shards,
+            sessions,
+            peers,
+            removed: BTreeSet::new(),
+            prepared: None,
+            founding_id: None,
+        }
     }
 
     /// Returns the last applied entry.
@@ -112,10 +124,24 @@ impl Store {
         Some(Pair { value: stored.value().into(), revision: stored.revision })
     }
 
-    /// Returns this store without what it knows of the servers of its cluster.
+    /// Returns the keys and values of this store, without the servers, the sessions and the founding id of its cluster.
     #[must_use]
     pub fn for_new_cluster(self) -> Store {
-        Store { peers: Peers::default(), removed: BTreeSet::new(), prepared: None, ..self }
+        Store { applied: self.applied, shards: self.shards, ..Store::default() }
+    }
+
+    /// Returns the founding id of the cluster, once its entry is applied.
+    pub fn founding_id(&self) -> Option<FoundingId> {
+        self.founding_id
+    }
+
+    /// Returns the id of a session that the entry at `index` opens.
+    ///
+    /// The index alone would not do: a cluster that is restored from a backup uses the indexes after the backup again. It
+    /// would take the commands of an old client for those of a new one. So each cluster adds an offset of its own.
+    pub fn session_opened_at(&self, index: Index) -> SessionId {
+        let offset = self.founding_id.map_or(0, |founding_id| founding_id.0 % SESSION_OFFSET_LIMIT);
+        SessionId(Index(index.0.saturating_add(offset)))
     }
 
     /// Returns the number of keys.
@@ -165,8 +191,14 @@ impl Store {
     }
 
     fn execute(&mut self, at: Index, command: Command, encoded: &Arc<[u8]>) -> Applied {
+        // The table of sessions compares ids with the times of their last use, so both have the offset.
+        let SessionId(session_time) = self.session_opened_at(at);
         match command {
-            Command::Open => Applied::Opened(Arc::make_mut(&mut self.sessions).open(at).session),
+            Command::Open => Applied::Opened(Arc::make_mut(&mut self.sessions).open(session_time).session),
+            Command::Found(founding_id) => {
+                self.founding_id.get_or_insert(founding_id);
+                Applied::Nothing
+            }
             Command::Note { server, address } => {
                 self.peers.insert(server, address);
                 Applied::AddressSet
@@ -186,7 +218,7 @@ impl Store {
                 let sessions = Arc::make_mut(&mut self.sessions);
                 let mut whole = None;
                 let execute = || whole.insert(operation.execute(at, encoded, shard)).to_kept();
-                let (kept, is_repeated) = match sessions.apply(at, request, execute) {
+                let (kept, is_repeated) = match sessions.apply(session_time, request, execute) {
                     SessionOutcome::Executed(response) => (response, false),
                     SessionOutcome::Repeated(response) => (response, true),
                     SessionOutcome::Discarded => return Applied::Discarded,

@@ -25,6 +25,7 @@
 //! | [`snapshots`] | snapshot files: taken, sent, received and loaded as streams |
 //! | [`disk`] | the file system as the log needs it: a real directory, or a disk in memory that can crash |
 //! | [`amnesia`] | detection of a server that has lost synced writes |
+//! | [`backup`] | a backup from a stopped server, and a new cluster from a backup |
 //! | [`kv`] | state machine: keys, values, client sessions |
 //! | [`wire`] | datagrams between servers |
 //! | [`peers`] | names and addresses of the servers |
@@ -51,6 +52,7 @@
 
 pub mod amnesia;
 pub mod api;
+pub mod backup;
 pub mod chaos;
 pub mod clock;
 pub mod disk;

@@ -28,13 +28,13 @@ use std::sync::Arc;
 use raftlab_core::{
     Answer, Apply, Batch, Body, Change, Compaction, Config, DiskIo, Driver, Durable, Effects, Entry, Ignored,
     Index, Input, LogId, Membership, Message, NodeId, Options, Raft, ReadAt, ReadId, Refusal, Snapshot, Span,
-    Standing, Time, Timing, Write,
+    Standing, Term, Time, Timing, Write,
 };
 
 pub use self::pending::PendingWork;
-use crate::kv::{Applied, Bytes, Command, MemberChange, Pair, Store};
+use crate::kv::{Applied, Bytes, Command, FoundingId, MemberChange, Pair, Store};
 use crate::lag::Lag;
-use crate::peers::Address;
+use crate::peers::{Address, Peers};
 use crate::role::{Before, RoleReason};
 use crate::snapshots::{Job, SnapshotInput};
 
@@ -95,6 +95,12 @@ pub struct Node {
     reads: BTreeMap<ReadId, (Waiter, Bytes)>,
     /// Id of the latest read.
     last_read: u64,
+    /// Founding id that this server proposes if it leads a cluster that has none.
+    founding_id: Option<FoundingId>,
+    /// Last term in which this server has proposed it.
+    founded_in: Term,
+    /// Addresses that this server has proposed as leader, with the term in which it did.
+    proposed_addresses: BTreeMap<NodeId, (Term, Address)>,
     counters: Counters,
     /// Replies and jobs that the host has not taken yet.
     output: Output,
@@ -276,6 +282,9 @@ impl Node {
             proposals: BTreeMap::new(),
             reads: BTreeMap::new(),
             last_read: 0,
+            founding_id: None,
+            founded_in: Term::default(),
+            proposed_addresses: BTreeMap::new(),
             counters: Counters::default(),
             output: Output::default(),
         }
@@ -285,6 +294,13 @@ impl Node {
     #[must_use]
     pub fn with_limits(self, limits: NodeLimits) -> Node {
         Node { limits, ..self }
+    }
+
+    /// Lets this server give the cluster a founding id, if it becomes leader and the cluster has none. `candidate` must be
+    /// random.
+    #[must_use]
+    pub fn with_founding_id(self, candidate: FoundingId) -> Node {
+        Node { founding_id: Some(candidate), ..self }
     }
 
     /// Returns the limits.
@@ -387,7 +403,45 @@ impl Node {
         while let Some(timer) = self.driver.due(now) {
             self.step_core(now, Input::Timeout(timer));
         }
+        self.propose_founding_id(now);
         self.answer_timed_out(now);
+    }
+
+    /// Lets a leader put addresses into the log: its own, so that every server can redirect clients to it, and those of
+    /// members that have moved. `announced` is what this server and the others say of themselves.
+    pub fn record_addresses(&mut self, now: Time, announced: &Peers) {
+        if !self.raft().is_leader() {
+            return;
+        }
+
+        for (server, address) in announced.iter() {
+            let logged = self.store.peers().get(server);
+            let is_outdated = if server == self.raft().id() {
+                logged.as_ref() != Some(&address)
+            } else {
+                let is_member = self.raft().membership().standing(server) != Standing::NonMember;
+                is_member && logged.is_some_and(|logged| logged.peer != address.peer)
+            };
+            let proposal = (self.raft().term(), address.clone());
+            if is_outdated && self.proposed_addresses.get(&server) != Some(&proposal) {
+                self.proposed_addresses.insert(server, proposal);
+                self.step_core(now, Input::Propose(Command::Note { server, address }.encode()));
+            }
+        }
+    }
+
+    /// Lets a leader propose its founding id, once per term, while its store has none.
+    fn propose_founding_id(&mut self, now: Time) {
+        let Some(candidate) = self.founding_id else { return };
+        let term = self.raft().term();
+        if !self.raft().is_leader() || self.store.founding_id().is_some() || self.founded_in == term {
+            return;
+        }
+
+        let answer = self.step_core(now, Input::Propose(Command::Found(candidate).encode()));
+        if matches!(answer, Some(Answer::Proposed(_))) {
+            self.founded_in = term;
+        }
     }
 
     /// Applies what is committed, and returns what the host must do because of all inputs since the last call.
@@ -426,6 +480,9 @@ impl Node {
     }
 
     fn request(&mut self, now: Time, id: RequestId, request: Request) {
+        // Session ids depend on the founding id, so its entry must come before those of clients.
+        self.propose_founding_id(now);
+
         let reply = match request {
             Request::GetStale(key) => self.value(&key),
             Request::Export => Reply::Store(Box::new(self.store.clone())),

@@ -2,7 +2,8 @@
 //!
 //! Raft's configurations contain names, but no addresses, because the core sends nothing itself. The initial servers
 //! get all addresses from a command-line flag. The address of a server that joins later is in the log entry before the
-//! one that adds it. So these addresses are part of the state machine and of its snapshots.
+//! one that adds it. So these addresses are part of the state machine and of its snapshots. A server also announces its
+//! own address to the others. If these three sources disagree, the [`AddressBook`] decides.
 
 mod host_port;
 
@@ -27,6 +28,27 @@ pub struct Address {
 /// Addresses of servers, by name.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Peers(BTreeMap<NodeId, Address>);
+
+/// Addresses from all sources. They disagree after servers have moved.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct AddressBook {
+    /// Addresses in the log. They count least, because they cannot change until the servers have found each other.
+    pub logged: Peers,
+    /// Addresses in `--initial-cluster`.
+    pub listed: Peers,
+    /// Addresses that running servers have announced themselves. They count most.
+    pub announced: Peers,
+}
+
+impl AddressBook {
+    /// Returns the addresses to use.
+    pub fn current(&self) -> Peers {
+        let mut current = self.logged.clone();
+        current.extend(&self.listed);
+        current.extend(&self.announced);
+        current
+    }
+}
 
 /// Reason why a server name or a list of servers is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -106,6 +128,12 @@ impl Peers {
             let other = seen.insert(address.peer.clone(), server)?;
             Some(PeersError::SameAddress(other, server, address.peer))
         })
+    }
+}
+
+impl FromIterator<(NodeId, Address)> for Peers {
+    fn from_iter<I: IntoIterator<Item = (NodeId, Address)>>(servers: I) -> Peers {
+        Peers(servers.into_iter().collect())
     }
 }
 

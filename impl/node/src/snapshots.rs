@@ -13,18 +13,12 @@
 
 use std::io::{self, BufReader, ErrorKind};
 use std::ops::ControlFlow;
-use std::sync::Arc;
 
-use raftlab_core::{
-    Chunk, ChunkToSend, Index, Input, LogId, Membership, Message, NodeId, Snapshot, Voters, Write,
-};
+use raftlab_core::{Chunk, ChunkToSend, Index, Input, LogId, Message, NodeId, Snapshot};
 
 use crate::disk::{Disk, File, Reader};
 use crate::kv::{RestoreError, Store, Summary};
-use crate::peers::Peers;
-use crate::wal::{
-    Identity, OpenError, SEGMENT_BYTES, Wal, WriteError, snapshot_index, snapshot_name, verify,
-};
+use crate::wal::{OpenError, WriteError, snapshot_index, snapshot_name, verify};
 
 /// Number of bytes after which a snapshot file is synced. The log's syncs wait for the same disk, and would otherwise
 /// wait for the whole file.
@@ -35,9 +29,6 @@ const RESERVE_BYTES: u64 = 16 << 20;
 
 /// crc32c of any bytes that end with their own crc32c, as a snapshot does.
 const INTACT_CHECKSUM: u32 = 0x4867_4bc7;
-
-/// Directory in which a log is created from a backup, inside the data directory. It is renamed when it is complete.
-pub const RESTORING: &str = "log.tmp";
 
 /// Temporary names of the files that are being written.
 const TAKING: &str = "taking.tmp";
@@ -246,20 +237,11 @@ pub fn load(disk: &impl Disk, snapshot: Option<&Snapshot>) -> Result<Store, Rest
     snapshot.map_or(Ok(empty.clone()), |snapshot| Ok(read(disk, snapshot.last, &empty)?.0))
 }
 
-/// Creates the log of a server that starts a new cluster of `peers` with the contents of `store`. The disk must be empty.
-///
-/// # Errors
-///
-/// Returns the disk's error.
-pub fn bootstrap(disk: impl Disk, identity: Identity, store: Store, peers: &Peers) -> Result<(), OpenError> {
-    let mut wal = Wal::open(disk, identity, SEGMENT_BYTES)?.wal;
+/// Writes `store` to its snapshot file, and returns the file's length and checksum.
+pub(crate) fn save(disk: &impl Disk, store: Store) -> Result<Summary, WriteError> {
     let last = store.applied();
-    let written = write(wal.disk(), store.for_new_cluster());
-    let written = written.and_then(|summary| publish(wal.disk(), TAKING, last).map(|()| summary));
-    let Summary { length, checksum } = written.map_err(WriteError::of("writing the snapshot"))?;
-    let membership = Arc::new(Membership::of(Voters::new(peers.names())));
-    let snapshot = Snapshot { last, membership, length, reference: checksum.into() };
-    Ok(wal.write(&[Write::Vote { term: last.term, voted_for: None }, Write::Snapshot(snapshot.into())])?)
+    let saved = write(disk, store).and_then(|summary| publish(disk, TAKING, last).map(|()| summary));
+    saved.map_err(WriteError::of("writing the snapshot"))
 }
 
 fn read(disk: &impl Disk, last: LogId, similar: &Store) -> Result<(Store, [u8; 4]), RestoreError> {

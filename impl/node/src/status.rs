@@ -4,6 +4,7 @@
 use raftlab_core::{Features, Index, Membership, NodeId, Progress, Term, Timing};
 
 use crate::event::EventKind;
+use crate::kv::FoundingId;
 use crate::node::{Counters, Node};
 use crate::peers::Peers;
 use crate::role::{Role, RoleReason};
@@ -27,6 +28,8 @@ pub struct Status {
     pub applied: Index,
     /// Index of the last entry in the log.
     pub last: Index,
+    /// Term of that entry.
+    pub last_term: Term,
     /// Index of the last entry covered by a snapshot.
     pub base: Index,
     /// Configuration that this server uses: the latest one in its log, committed or not.
@@ -37,6 +40,8 @@ pub struct Status {
     pub progress: Vec<(NodeId, Progress)>,
     /// Known addresses of servers: the initial ones, and those recorded in the log.
     pub peers: Peers,
+    /// Founding id of the cluster, once this server has applied its entry.
+    pub founding_id: Option<FoundingId>,
     /// Number of clients that wait for a command or a membership change.
     pub proposals: usize,
     /// Number of clients that wait for a read.
@@ -69,6 +74,8 @@ impl Status {
             commit: raft.commit(),
             applied: node.store().applied().index,
             last: raft.log().last().index,
+            last_term: raft.log().last().term,
+            founding_id: node.store().founding_id(),
             base: raft.log().base().index,
             membership: raft.membership().clone(),
             membership_at: raft

@@ -1,16 +1,18 @@
 //! Datagrams between servers.
 //!
-//! A datagram carries one Raft message. A datagram without a message is a **greeting**.
+//! A datagram carries one Raft message. A datagram without a message is a **greeting**, and may carry an
+//! [`Announcement`] instead.
 //!
 //! | offset | bytes | field |
 //! |---|---|---|
 //! | 0 | 4 | `raft` |
 //! | 4 | 1 | version |
-//! | 5 | 3 | zero |
+//! | 5 | 1 | 1 if the datagram carries an announcement, else zero |
+//! | 6 | 2 | zero |
 //! | 8 | 16 | cluster |
 //! | 24 | 8 | sender |
 //! | 32 | 8 | receiver |
-//! | 40 | | in postcard: the incarnation of the sender, the [`Header`], and the message unless it is a greeting |
+//! | 40 | | in postcard: the incarnation of the sender, the [`Header`], and the message or the announcement, if any |
 //! | end | 16 | authentication tag: first half of the BLAKE3 hash of all bytes before it, with the cluster's key |
 //!
 //! Integers before offset 40 are little-endian. The first 40 bytes are the same in every version, so that a server can log which
@@ -44,7 +46,7 @@ mod pieces;
 mod round_trip;
 
 use postcard::ser_flavors::Size;
-use raftlab_core::{Limits, Message, NodeId};
+use raftlab_core::{Limits, LogId, Message, NodeId};
 use serde::{Deserialize, Serialize};
 
 pub use self::arrivals::{Arrival, Arrivals, WINDOW};
@@ -52,9 +54,10 @@ pub use self::key::{Key, KeyError};
 pub use self::pieces::{Pieces, split};
 pub use self::round_trip::{RoundTrip, Stamps};
 use crate::amnesia::Claims;
+use crate::peers::Address;
 
 /// Version of the wire format.
-pub const VERSION: u8 = 5;
+pub const VERSION: u8 = 6;
 
 /// Maximum length of a UDP datagram's payload over IPv4.
 pub const DATAGRAM_BYTES_MAX: usize = 65_507;
@@ -63,8 +66,10 @@ const MAGIC: &[u8; 4] = b"raft";
 /// Length of the first part of the header, which is the same in every version.
 const COMMON_BYTES: usize = 40;
 /// Upper limit for the length of the whole header. It is usually below 100.
-const HEADER_BYTES_MAX: usize = 145;
+const HEADER_BYTES_MAX: usize = 156;
 const TAG_BYTES: usize = 16;
+/// Offset of the byte that marks a datagram with an announcement.
+const ANNOUNCES_AT: usize = 5;
 
 /// Maximum overhead of an AppendEntries or `InstallSnapshot` datagram: all bytes but entries, server ids and chunk.
 const FRAME_BYTES_MAX: usize = HEADER_BYTES_MAX + TAG_BYTES + 72;
@@ -123,6 +128,17 @@ pub struct Received {
     pub header: Header,
     /// Raft message; `None` in a greeting.
     pub message: Option<Message>,
+    /// What the sender of a greeting says of itself.
+    pub announcement: Option<Announcement>,
+}
+
+/// What a server says of itself in a greeting.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Announcement {
+    /// Addresses that it advertises. They tell its peers that it has moved.
+    pub address: Address,
+    /// Last entry of its log. After a majority is lost, this shows which survivor has the latest data.
+    pub last: LogId,
 }
 
 /// Reason why a datagram was dropped.
@@ -133,7 +149,7 @@ pub enum Dropped {
     Short,
     /// The datagram does not start with `raft`.
     NotOurs,
-    /// The datagram is from another cluster.
+    /// The datagram is from a cluster with another token or founding id.
     OtherCluster,
     /// The datagram is for another server.
     OtherReceiver,
@@ -149,7 +165,8 @@ pub enum Dropped {
     Replayed,
     /// The datagram is for another incarnation of this server.
     OtherIncarnation,
-    /// The sender has not shown that it still has the writes that it announced before.
+    /// The sender has not shown that it still has the writes that it announced before. Or it is no member, and knows of
+    /// writes that this server lacks.
     LostData,
 }
 
@@ -205,6 +222,30 @@ impl Codec {
         message: Option<&Message>,
         bytes: &mut Vec<u8>,
     ) -> Option<()> {
+        self.begin(to, header, bytes)?;
+        if let Some(message) = message {
+            *bytes = postcard::to_extend(message, std::mem::take(bytes)).ok()?;
+        }
+        self.seal(bytes)
+    }
+
+    /// Returns a greeting with an announcement, or `None` if it cannot be encoded.
+    pub fn encode_announcement(
+        &self,
+        to: NodeId,
+        header: Header,
+        announcement: &Announcement,
+    ) -> Option<Vec<u8>> {
+        let mut bytes = Vec::new();
+        self.begin(to, header, &mut bytes)?;
+        bytes[ANNOUNCES_AT] = 1;
+        bytes = postcard::to_extend(announcement, bytes).ok()?;
+        self.seal(&mut bytes)?;
+        Some(bytes)
+    }
+
+    /// Replaces `bytes` with the header of a datagram.
+    fn begin(&self, to: NodeId, header: Header, bytes: &mut Vec<u8>) -> Option<()> {
         bytes.clear();
         bytes.extend_from_slice(MAGIC);
         bytes.extend_from_slice(&[VERSION, 0, 0, 0]);
@@ -213,9 +254,11 @@ impl Codec {
             bytes.extend_from_slice(&word.to_le_bytes());
         }
         *bytes = postcard::to_extend(&(self.incarnation, header), std::mem::take(bytes)).ok()?;
-        if let Some(message) = message {
-            *bytes = postcard::to_extend(message, std::mem::take(bytes)).ok()?;
-        }
+        Some(())
+    }
+
+    /// Appends the authentication tag. Returns `None` if the datagram is too long.
+    fn seal(&self, bytes: &mut Vec<u8>) -> Option<()> {
         bytes.extend_from_slice(&self.key.tag(bytes));
         (bytes.len() <= DATAGRAM_BYTES_MAX).then_some(())
     }
@@ -242,11 +285,21 @@ impl Codec {
         check(from != self.own, Dropped::OwnName)?;
         let ((incarnation, header), body) =
             postcard::take_from_bytes(&sealed[COMMON_BYTES..]).map_err(|_| Dropped::Malformed)?;
-        let message = match postcard::take_from_bytes(body) {
-            _ if body.is_empty() => None,
-            Ok((message, [])) => Some(message),
-            _ => return Err(Dropped::Malformed),
-        };
-        Ok(Received { from, incarnation, header, message })
+
+        let mut received = Received { from, incarnation, header, message: None, announcement: None };
+        if bytes[ANNOUNCES_AT] == 1 {
+            received.announcement = Some(decode_whole(body)?);
+        } else if !body.is_empty() {
+            received.message = Some(decode_whole(body)?);
+        }
+        Ok(received)
+    }
+}
+
+/// Decodes a value that takes up all of `bytes`.
+fn decode_whole<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, Dropped> {
+    match postcard::take_from_bytes(bytes) {
+        Ok((value, [])) => Ok(value),
+        _ => Err(Dropped::Malformed),
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use raftlab_core::{Chunk, Entry, Index, LogId, NodeId, Payload, Term};
 use raftlab_node::disk::{Disk, Fault, MemoryDisk};
 use raftlab_node::kv::{Command, Operation, Store};
-use raftlab_node::snapshots::{Done, Job, JobError, SnapshotInput, Snapshots, bootstrap, load};
+use raftlab_node::snapshots::{Done, Job, JobError, SnapshotInput, Snapshots, load};
 use raftlab_node::wal::{Identity, Wal, snapshot_name};
 
 fn store() -> Store {
@@ -66,9 +66,10 @@ fn a_snapshot_that_cannot_fit_is_given_up_at_its_first_chunk() {
 }
 
 #[test]
-fn a_bootstrapped_log_has_the_store_and_the_new_members() {
+fn a_restored_log_has_the_store_and_the_new_members() {
     let (disk, identity) = (MemoryDisk::default(), Identity { cluster: 7, server: NodeId(5) });
-    bootstrap(disk.clone(), identity, store(), &"n5=a:1,n6=b:1".parse().unwrap()).unwrap();
+    raftlab_node::backup::restore(disk.clone(), identity, store(), &"n5=a:1,n6=b:1".parse().unwrap())
+        .unwrap();
     let disk = disk.crash(|| false);
     let durable = Wal::open(disk.clone(), identity, 4096).unwrap().durable;
     assert_eq!((durable.term, load(&disk, durable.snapshot.as_deref()).unwrap()), (Term(3), store()));

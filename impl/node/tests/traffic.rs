@@ -12,7 +12,11 @@ fn an_overtaken_datagram_is_accepted_for_two_seconds() {
     let traffic = Traffic::default();
     let is_accepted = |sequence, now| {
         let header = Header { sequence, ..Header::default() };
-        traffic.received(&Received { from: NodeId(2), incarnation: 1, header, message: None }, 64, now)
+        traffic.received(
+            &Received { from: NodeId(2), incarnation: 1, header, message: None, announcement: None },
+            64,
+            now,
+        )
     };
     assert!(is_accepted(1, 0));
     assert!(is_accepted(9, 10));

@@ -11,6 +11,7 @@ use raftlab_core::{
     Round, Span, Term, Voters,
 };
 use raftlab_node::amnesia::{Claims, WriteId};
+use raftlab_node::kv::FoundingId;
 use raftlab_node::wire::{
     Arrival, Arrivals, COMMAND_BYTES_MAX, Codec, DATAGRAM_BYTES_MAX, Dropped, Header, Key, MTU_MIN, Received,
     RoundTrip, SERVERS_MAX, Stamps, WINDOW, length, limits,
@@ -40,6 +41,7 @@ fn encoded(from: &Codec, message: &Message) -> Vec<u8> {
 
 const STAMPS: Stamps = Stamps { sent: u32::MAX, echo: 3, held: 4 };
 const CLAIMS: Claims = Claims {
+    founding_id: Some(FoundingId(9)),
     last: WriteId { incarnation: 77, number: 9 },
     earlier: WriteId { incarnation: 70, number: 8 },
     of_receiver: WriteId { incarnation: 6, number: 4 },
@@ -129,7 +131,7 @@ proptest! {
     fn a_message_is_decoded_as_it_was_encoded(message in message(), key in any::<[u8; 32]>()) {
         let bytes = encoded(&codec(N1, key), &message);
         let read = decode(&codec(N2, key), &bytes);
-        prop_assert_eq!(read, Ok(Received { from: N1, incarnation: 77, header: HEADER, message: Some(message) }));
+        prop_assert_eq!(read, Ok(Received { from: N1, incarnation: 77, header: HEADER, message: Some(message), announcement: None }));
     }
 
     #[test]
@@ -254,7 +256,12 @@ fn packet_bytes(message: &Message) -> Option<usize> {
         receiver_incarnation: u64::MAX,
         sequence: u64::MAX,
         stamps: Stamps { sent: u32::MAX, echo: u32::MAX, held: u32::MAX },
-        claims: Claims { last: write, earlier: write, of_receiver: write },
+        claims: Claims {
+            last: write,
+            earlier: write,
+            of_receiver: write,
+            founding_id: Some(FoundingId(u64::MAX)),
+        },
     };
     let mut bytes = Vec::new();
     Codec::new(u128::MAX, N1, u64::MAX, Key::new(KEY)).encode(N2, header, Some(message), &mut bytes)?;

@@ -19,6 +19,7 @@
 //! [`Process::join`] returns why. Everything that was acknowledged is on disk, and the next start continues from
 //! there. It also stops if a peer proves that the log has lost data ([`amnesia`](raftlab_node::amnesia)).
 
+mod contacts;
 mod core_thread;
 mod disk_thread;
 mod error;
@@ -34,6 +35,7 @@ mod snapshot_threads;
 mod transport;
 
 use std::collections::BTreeMap;
+use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::net::{SocketAddr, UdpSocket};
 use std::path::{Path, PathBuf};
@@ -43,20 +45,21 @@ use std::sync::{Arc, Weak};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use raftlab_core::{Config, DiskIo, Message, NodeId, Span, Term, Time};
+use raftlab_core::{Config, DiskIo, LogId, Message, NodeId, Span, Time};
 use raftlab_node::amnesia::{Amnesia, AmnesiaGuard};
 use raftlab_node::chaos::{ChaosRequest, DiskFault, FaultCounters};
 use raftlab_node::clock::{Clock, TRUE_RATE_PPM};
 use raftlab_node::disk::{Directory, SharedDiskFault, create_durably};
 use raftlab_node::event::EventKind;
 use raftlab_node::journal::Journal;
+use raftlab_node::kv::FoundingId;
 use raftlab_node::node::{Node, Observer, Reply, Request, Settings};
 use raftlab_node::peers::{Address, Peers, server_name};
 use raftlab_node::snapshots::{self, JobError, SnapshotInput};
 use raftlab_node::status::Status;
 use raftlab_node::traffic::Kind;
-use raftlab_node::wal::{Identity, OpenError, Opened, Recovery, SEGMENT_BYTES, Wal, WriteError};
-use raftlab_node::wire::{self, COMMAND_BYTES_MAX, Codec, Key};
+use raftlab_node::wal::{Identity, Opened, Recovery, SEGMENT_BYTES, Wal, WriteError};
+use raftlab_node::wire::{self, COMMAND_BYTES_MAX, Codec, Key, cluster_id};
 
 use self::core_thread::{Core, Disk};
 pub use self::error::{ChaosError, EndError, Rejected, StartError};
@@ -75,10 +78,9 @@ const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Options of a process.
 #[derive(Debug)]
-#[expect(clippy::struct_excessive_bools, reason = "independent switches")]
 pub struct Options {
-    /// ID of the cluster, derived from its token.
-    pub cluster: u128,
+    /// Token of the cluster.
+    pub token: String,
     /// Configuration of the core: the server's ID and the initial members.
     pub config: Config,
     /// Addresses of other servers, as far as flags name them.
@@ -108,8 +110,13 @@ pub struct Options {
     pub record: Option<PathBuf>,
     /// Accepts initial members that differ from those of the first start. Unsafe: two majorities may share no server.
     pub allow_other_members: bool,
-    /// Forgets which writes the peers had synced. Unsafe: a peer that has lost data is accepted.
-    pub forget_peers: bool,
+}
+
+impl Options {
+    /// Returns the directory of the log.
+    pub fn log_dir(&self) -> PathBuf {
+        self.wal_dir.clone().unwrap_or_else(|| self.data_dir.join("log"))
+    }
 }
 
 /// A running server.
@@ -197,21 +204,20 @@ impl Process {
         let key = if is_first_key { Key::read_or_create } else { Key::read }(&options.key_file)?;
         let (fired, is_stopping) = (Arc::new(FaultCounters::default()), Arc::new(AtomicBool::new(false)));
         let (disk, profile) = open_disk(&options, &fired, &is_stopping)?;
-        let identity = Identity { cluster: options.cluster, server: own };
+        let identity = Identity { cluster: cluster_id(&options.token), server: own };
         let Opened { mut wal, durable, recovery } = Wal::open(disk, identity, SEGMENT_BYTES)?;
+        initial_members::check_backup(&options, &durable)?;
         warn_of_promise(durable.promise, &options.config);
         initial_members::check(&options.data_dir, &options.config, options.allow_other_members)?;
         let socket = open_socket(listen).map_err(|error| StartError::Listen { address: listen, error })?;
         let incarnation = incarnation::next(&options.data_dir)?;
-        let mut amnesia =
-            AmnesiaGuard::start(&mut wal, incarnation, options.settings.timing).map_err(OpenError::from)?;
-        if options.forget_peers {
-            tracing::warn!(
-                "peers that have lost data are accepted: remove --unsafe-forget-peers before the next start"
-            );
-            amnesia.forget_peers();
-        }
-        let codec = Codec::new(options.cluster, own, incarnation, key.clone());
+        let amnesia = AmnesiaGuard::start(
+            &mut wal,
+            incarnation,
+            options.peers.names().collect(),
+            options.settings.timing,
+        )?;
+        let codec = Codec::new(identity.cluster, own, incarnation, key.clone());
         let recording = options.record.as_deref().map(|dir| open_journal(dir, identity));
         let (journal, observer) = recording.transpose()?.unzip();
         let mtu = options.mtu.unwrap_or_else(|| mtu::guess(listen, &options.peers));
@@ -219,7 +225,9 @@ impl Process {
             options.config.clone().with_limits(wire::limits(mtu)).expect("every MTU has valid limits");
         let store = snapshots::load(wal.disk(), durable.snapshot.as_deref())?;
         let settings = options.settings;
-        let node = Node::recover(config, durable, store, settings, Time(0), observer);
+        let founding_id = FoundingId(RandomState::new().hash_one(incarnation));
+        let node =
+            Node::recover(config, durable, store, settings, Time(0), observer).with_founding_id(founding_id);
         let shared =
             Arc::new(Shared::new(Status::of(&node), amnesia, settings.seed, fired, profile, is_stopping));
         let run = Process::run(options, recovery, (socket, codec, key, mtu), shared, (wal, node, journal));
@@ -237,8 +245,8 @@ impl Process {
         let Options { peers, settings, address, chaos, .. } = options;
         let (inputs, inbox) = Inbox::new();
         let mut threads = Vec::new();
-        let port = Arc::new(Port::new(socket, codec, mtu, Arc::clone(&shared)));
-        port.learn(&peers);
+        let port = Arc::new(Port::new(socket, codec, mtu, address, Arc::clone(&shared)));
+        port.update_addresses(|book| book.listed = peers);
         if chaos {
             let (port, core) = (Arc::clone(&port), inputs.clone());
             threads.push(thread::spawn(move || port.deliver_delayed(&core)));
@@ -275,12 +283,11 @@ impl Process {
             datagram: Vec::new(),
             journal,
             shared: Arc::clone(&shared),
-            address,
             clock: Clock::default(),
             clients: BTreeMap::new(),
             request_id: 0,
-            known: Peers::default(),
-            address_recorded_in: Term::default(),
+            logged: Peers::default(),
+            announced_at: Time(0),
             published: None,
         };
         let core = thread::spawn(move || core.run(inbox));
@@ -356,7 +363,8 @@ fn open_disk(
     fired: &Arc<FaultCounters>,
     is_stopping: &Arc<AtomicBool>,
 ) -> Result<(Directory, Arc<SharedDiskFault>), StartError> {
-    let path = options.wal_dir.clone().unwrap_or_else(|| options.data_dir.join("log"));
+    initial_members::check_directories(options)?;
+    let path = options.log_dir();
     let in_directory = StartError::at(&path);
     create_durably(&options.data_dir).map_err(in_directory)?;
     let directory = Directory::open(path.clone()).map_err(in_directory)?;
@@ -364,7 +372,7 @@ fn open_disk(
         .map_err(in_directory)?;
     let profile = Arc::new(if options.is_synced { profile } else { profile.without_syncs() });
     let disk = directory.with_faults(Arc::clone(&profile));
-    initial_members::check_log(&disk, &path, &options.data_dir, options.config.id())?;
+    initial_members::check_log(&disk, options)?;
     let is_readable = !profile.fault().stall;
     probe::warn_of_slow_disk(&disk, options.settings.timing, is_readable);
     Ok((disk, profile))
@@ -423,6 +431,18 @@ impl Handle {
     /// Returns all known addresses.
     pub fn addresses(&self) -> Peers {
         self.known.read().clone()
+    }
+
+    /// Returns the founding id of the cluster, if the server has learned it.
+    pub fn founding_id(&self) -> Option<FoundingId> {
+        self.shared.amnesia().founding_id()
+    }
+
+    /// Returns the servers of this cluster that have greeted this one within `period`, each with the last entry of its
+    /// log. A running member does so once per election timeout.
+    pub fn greeted_by(&self, period: Span) -> BTreeMap<NodeId, LogId> {
+        let since = self.shared.micros().saturating_sub(period.0);
+        self.port.upgrade().map(|port| port.contacts.greetings_since(since)).unwrap_or_default()
     }
 
     /// Injects a fault, or heals all faults. `token` is the cluster's [token for fault injection](Key::fault_token).

@@ -9,7 +9,10 @@
 //! | 74 | an I/O error (a port, a directory, a full disk), or the server did not stop in time |
 
 mod flags;
+mod remedy;
+mod watch;
 
+use std::ffi::OsString;
 use std::io::{self, IsTerminal};
 use std::net::TcpListener;
 use std::process::ExitCode;
@@ -20,6 +23,8 @@ use std::time::Duration;
 use clap::Parser;
 use raftlab_core::{NodeId, Term};
 use raftlab_node::event::EventKind;
+use raftlab_node::peers::Peers;
+use raftlab_node::wire::cluster_id;
 use raftlab_units::{Failure, exit};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
@@ -30,6 +35,7 @@ use tracing_subscriber::util::SubscriberInitExt;
 
 use self::flags::LogFormat;
 pub use self::flags::{Flags, RaftFlags};
+use self::remedy::Remedies;
 use crate::http::{self, App};
 use crate::process::{Handle, Process, log_event};
 
@@ -43,10 +49,11 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(3);
 const MESSAGE_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// Runs the program and returns its exit code. The first argument is the program's name.
-pub fn main(arguments: impl IntoIterator<Item = std::ffi::OsString>) -> ExitCode {
-    let flags = Flags::parse_from(arguments);
+pub fn main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
+    let arguments: Vec<OsString> = arguments.into_iter().collect();
+    let flags = Flags::parse_from(&arguments);
     log(&flags);
-    match run(&flags) {
+    match run(&flags, &arguments) {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
             eprintln!("error: {}", raftlab_units::untrusted::printable(&failure.message));
@@ -74,7 +81,7 @@ fn log(flags: &Flags) {
     };
 }
 
-fn run(flags: &Flags) -> Result<(), Failure> {
+fn run(flags: &Flags, arguments: &[OsString]) -> Result<(), Failure> {
     let http_address = flags.listen_http;
     let access = Arc::new(flags.access()?);
     let io = |action: &str| {
@@ -84,18 +91,28 @@ fn run(flags: &Flags) -> Result<(), Failure> {
     let listener = TcpListener::bind(http_address)
         .map_err(io(&format!("cannot listen for clients on {http_address}")))?;
     let options = flags.options()?;
-    let (cluster, server) = (options.cluster, options.config.id());
+    let cluster = cluster_id(&options.token);
+    let server = options.config.id();
+    let remedies = Remedies::new(arguments, &options);
     let server_cell =
         stop_when_asked(server, flags.until_stdin_closes).map_err(io("cannot handle signals"))?;
     log_panics(server);
-    let process = Process::start(options)?;
+    let process = match Process::start(options) {
+        Ok(process) => process,
+        Err(error) if error.is_loss() => {
+            return Err(remedies.add_replacement(error.into(), &Peers::default()));
+        }
+        Err(error) => return Err(error.into()),
+    };
     let recovery = process.recovery();
     info!(
         "{server} listens for servers on {} and for clients on {http_address}; recovered {recovery}",
         flags.listen_peer
     );
     let _ = server_cell.set(process.handle().clone());
-    let app = App { handle: process.handle().clone(), cluster, access };
+    let handle = process.handle().clone();
+    watch::spawn(handle.clone(), remedies.clone());
+    let app = App { handle: handle.clone(), cluster, access };
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(flags.http_threads)
         .enable_all()
@@ -108,7 +125,11 @@ fn run(flags: &Flags) -> Result<(), Failure> {
     drop(http_stop);
     runtime.block_on(async { drop(tokio::time::timeout(RESPONSE_TIMEOUT, clients).await) });
     runtime.shutdown_background();
-    Ok(end?)
+
+    match end {
+        Err(error) if error.is_loss() => Err(remedies.add_replacement(error.into(), &handle.addresses())),
+        end => Ok(end?),
+    }
 }
 
 /// Logs each panic as an event, after its usual message. The event has term 0: a panicking thread must take no lock.

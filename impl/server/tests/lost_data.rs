@@ -84,37 +84,6 @@ fn a_follower_from_an_old_copy_exits_and_returns_with_its_own_directory() {
 }
 
 #[test]
-fn a_majority_from_old_copies_starts_only_if_the_loss_is_accepted() {
-    let mut cluster = Cluster::start("backups", &[]);
-    put(&cluster, "old");
-    (0..3).for_each(|at| assert_eq!(cluster.terminate(at), Some(0)));
-    (0..2).for_each(|at| copy(&cluster.data_dir(at), &cluster.dir.join(format!("copy-{at}"))));
-    (0..3).for_each(|at| cluster.start_one(at));
-    put(&cluster, "new");
-    // Once n3 has led, it has heard of the others' writes.
-    if cluster.wait_for_leader() != 2 {
-        cluster.request("/v1/members", r#"{"op":"move-leader","to":"n3"}"#);
-        wait_for("n3 to lead", || cluster.leader().filter(|leader| *leader == 2));
-    }
-    put(&cluster, "newer");
-    (0..3).for_each(|at| assert_eq!(cluster.terminate(at), Some(0)));
-    cluster.start_one(2);
-    for at in 0..2 {
-        fs::remove_dir_all(cluster.data_dir(at)).unwrap();
-        copy(&cluster.dir.join(format!("copy-{at}")), &cluster.data_dir(at));
-        cluster.start_one(at);
-        assert_eq!(cluster.wait_for_end(at), LOST_DATA);
-    }
-    assert_eq!(cluster.terminate(2), Some(0));
-    for flags in [vec!["--unsafe-forget-peers".to_string()], Vec::new()] {
-        cluster.flags = flags;
-        (0..3).for_each(|at| cluster.start_one(at));
-        put(&cluster, "again");
-        (0..3).for_each(|at| assert_eq!(cluster.terminate(at), Some(0)));
-    }
-}
-
-#[test]
 fn a_server_that_has_not_joined_may_start_anew() {
     let mut cluster = Cluster::start("anew", &[]);
     put(&cluster, "1");
@@ -133,13 +102,4 @@ fn a_server_that_has_not_joined_may_start_anew() {
         &json!({"op": "add-learner", "server": "n4", "peer": cluster.peers[3]}).to_string(),
     );
     cluster.request("/v1/members", r#"{"op":"promote","server":"n4"}"#);
-}
-
-#[test]
-fn a_server_does_not_start_after_an_interrupted_restore() {
-    let cluster = Cluster::stopped("half-restored", &[]);
-    fs::create_dir_all(cluster.data_dir(0).join(raftlab_node::snapshots::RESTORING)).unwrap();
-    let (code, error) = crate::support::run_to_end(&mut cluster.command(0));
-    assert_eq!(code, LOST_DATA, "{error}");
-    assert!(error.contains("restore again"), "{error}");
 }

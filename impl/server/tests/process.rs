@@ -33,7 +33,7 @@ fn options(id: u64, peers: &Peers, dir: &Path, disk_io: DiskIo, incarnation: u64
     let features = Features { pre_vote: true, check_quorum: true, ..Features::default() };
     let config = Config::new(NodeId(id), Voters::new(peers.names())).unwrap().with(features);
     Options {
-        cluster: 0xc1,
+        token: "test".into(),
         config,
         peers: peers.clone(),
         address: peers.get(NodeId(id)).unwrap(),
@@ -53,7 +53,6 @@ fn options(id: u64, peers: &Peers, dir: &Path, disk_io: DiskIo, incarnation: u64
         chaos: false,
         record: None,
         allow_other_members: false,
-        forget_peers: false,
     }
 }
 

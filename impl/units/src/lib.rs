@@ -1,9 +1,10 @@
 //! Durations and numbers, as people write and read them. All programs parse and [format](mod@format) them in the same way.
-//! They also share the defences against [`untrusted`] input, suggestions for mistyped names ([`suggest`]), and errors with
-//! an exit code ([`Failure`]).
+//! They also share the defences against [`untrusted`] input, suggestions for mistyped names ([`suggest`]), commands
+//! for a [`shell`], and errors with an exit code ([`Failure`]).
 
 mod failure;
 pub mod format;
+pub mod shell;
 pub mod suggest;
 pub mod untrusted;
 

@@ -7,7 +7,7 @@ use std::num::NonZeroUsize;
 use std::sync::Arc;
 
 use raftlab_core::{Batch, Config, ConfigError, Durable, Entry, Index, NodeId, Time, Write};
-use raftlab_node::amnesia::{Amnesia, AmnesiaGuard};
+use raftlab_node::amnesia::{Amnesia, AmnesiaGuard, GuardError};
 use raftlab_node::disk::{Disk, Fault, MemoryDisk};
 use raftlab_node::kv::{RestoreError, Store};
 use raftlab_node::node::{Node, NodeInput, NodeLimits, Observer, Output, Settings};
@@ -50,7 +50,7 @@ pub struct Host {
 }
 
 /// Settings of a [`Host`]: those of a real server, and the limits that are constants there.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct HostSettings {
     /// Settings of the node.
     pub node: Settings,
@@ -58,6 +58,8 @@ pub struct HostSettings {
     pub limits: NodeLimits,
     /// Maximum number of sessions. A store that is loaded from a snapshot keeps its own.
     pub sessions_max: NonZeroUsize,
+    /// Servers whose addresses the server is started with.
+    pub listed: Vec<NodeId>,
 }
 
 /// An error that prevents a server from starting.
@@ -75,6 +77,9 @@ pub enum StartError {
     /// The state machine cannot be restored from the snapshot on disk.
     #[error(transparent)]
     Snapshot(#[from] RestoreError),
+    /// The log's first write failed, or the log was refused before.
+    #[error(transparent)]
+    Guard(#[from] GuardError),
     /// The server cannot start while its disk is stalled.
     #[error("{0} cannot start because its disk is stalled; heal the disk first")]
     Stalls(NodeId),
@@ -111,10 +116,9 @@ impl Host {
         now: Time,
         observer: impl FnOnce() -> Option<Box<dyn Observer>>,
     ) -> Result<Host, StartError> {
-        let HostSettings { node: settings, limits, sessions_max } = settings;
+        let HostSettings { node: settings, limits, sessions_max, listed } = settings;
         let mut opened = Wal::open(disk.clone(), identity, segment_bytes)?;
-        let amnesia =
-            AmnesiaGuard::start(&mut opened.wal, incarnation, settings.timing).map_err(OpenError::from)?;
+        let amnesia = AmnesiaGuard::start(&mut opened.wal, incarnation, listed, settings.timing)?;
         let store = match opened.durable.snapshot.as_deref() {
             None => Store::new(sessions_max, Peers::default()),
             snapshot => snapshots::load(&disk, snapshot)?,
@@ -294,6 +298,11 @@ impl Host {
     /// If the disk fails.
     pub fn save_if_due(&mut self, now: Time) -> Result<(), WriteError> {
         if self.amnesia.is_save_due(now) { self.write_with_ids(&[]) } else { Ok(()) }
+    }
+
+    /// Saves the proof that this server has lost data, before the process ends. If that fails, the process still ends.
+    pub fn save_refusal(&mut self) {
+        let _ = self.write_with_ids(&[]);
     }
 
     /// Stops the process in an orderly way: writes in progress are finished. Returns the disk.

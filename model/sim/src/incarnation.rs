@@ -220,19 +220,13 @@ impl Incarnation {
     }
 
     /// Checks the claims of a datagram. Returns the input for the core, if there is one.
-    pub fn accept(
-        &mut self,
-        Received { from, incarnation, header, message }: Received,
-        local: Time,
-    ) -> Option<Input> {
+    pub fn accept(&mut self, received: Received, local: Time) -> Option<Input> {
+        let from = received.from;
         self.known.insert(from, address_of(from));
-        let checked = if self.bugs.trusts_disks() {
-            Ok(true)
-        } else {
-            self.host.amnesia.receive((from, incarnation), header.claims, local)
-        };
+        let checked =
+            if self.bugs.trusts_disks() { Ok(true) } else { self.host.amnesia.receive(&received, local) };
         match checked {
-            Ok(is_intact) => Some(Input::Node(receive(from, message.filter(|_| is_intact)?))),
+            Ok(is_intact) => Some(Input::Node(receive(from, received.message.filter(|_| is_intact)?))),
             Err(proof) => Some(Input::Amnesia(proof)),
         }
     }
@@ -376,7 +370,10 @@ impl Incarnation {
     ) -> Result<Option<NodeInput>, Amnesia> {
         let raft = self.host.node.raft();
         Ok(match input {
-            Input::Amnesia(proof) => return Err(proof),
+            Input::Amnesia(proof) => {
+                self.host.save_refusal();
+                return Err(proof);
+            }
             Input::Node(NodeInput::Core(CoreInput::Receive { from, mut message })) => {
                 self.bugs.corrupt_message(raft, &mut message);
                 if self.bugs.postpones(raft, from, &message) {

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use raftlab_core::{
     Compaction, Config, ConfigError, DiskIo, Features, Index, Limits, NodeId, Time, Timing, Voters, Write,
 };
+use raftlab_node::amnesia::GuardError;
 use raftlab_node::chaos::{DiskFault, Fault, FaultCounters, Links};
 use raftlab_node::clock::{Clock, TRUE_RATE_PPM};
 use raftlab_node::disk::{self, MemoryDisk};
@@ -238,19 +239,21 @@ impl Server {
             disk_io: spec.disk_io,
             compaction: spec.compaction,
         };
-        let settings = HostSettings { node, limits: spec.node_limits, sessions_max: spec.sessions_max };
-        let (log, local) = ((identity, spec.segment_bytes), self.clock.now(now));
-        if self.bugs.erases_rejected_log() && Wal::open(self.disk.clone(), log.0, log.1).is_err() {
-            self.disk = MemoryDisk::default();
-        }
-        let host =
-            Host::start(self.disk.clone(), log, self.incarnations + 1, config, settings, local, observer)?;
         let mut peers = self.peers.clone();
         if let JoinMode::InitialVoters(voters) = &self.join_mode {
             for voter in voters {
                 peers.insert(*voter, address_of(*voter));
             }
         }
+        let listed = peers.names().collect();
+        let settings =
+            HostSettings { node, limits: spec.node_limits, sessions_max: spec.sessions_max, listed };
+        let (log, local) = ((identity, spec.segment_bytes), self.clock.now(now));
+        if self.bugs.erases_rejected_log() && Wal::open(self.disk.clone(), log.0, log.1).is_err() {
+            self.disk = MemoryDisk::default();
+        }
+        let host =
+            Host::start(self.disk.clone(), log, self.incarnations + 1, config, settings, local, observer)?;
         self.incarnation =
             Some(Incarnation::begin(host, peers, spec.compaction, (now, local), Arc::clone(&self.bugs)));
         self.incarnations += 1;
@@ -275,6 +278,9 @@ impl Server {
             Some(StartError::Stalls(_)) => {}
             Some(StartError::Log(_)) if self.excuses.log_is_damaged => {
                 self.refusal = Some(Refusal::DamagedLog);
+            }
+            Some(StartError::Guard(GuardError::Refused(_))) if self.excuses.disk_is_replaced => {
+                self.refusal = Some(Refusal::Amnesia);
             }
             Some(error) => {
                 self.failure.get_or_insert_with(|| format!("{} did not start: {error}", self.id));

@@ -362,9 +362,8 @@ pub fn operation_name(request: &Request, raft: &Raft) -> &'static str {
         Request::Change(Change::Remove(_)) => "remove",
         Request::Transfer(_) => "move-leader",
         // The API has no way to ask for these.
-        Request::Execute(Command::Note { .. } | Command::Prepare(_)) | Request::Change(Change::To(_)) => {
-            "internal"
-        }
+        Request::Execute(Command::Note { .. } | Command::Prepare(_) | Command::Found(_))
+        | Request::Change(Change::To(_)) => "internal",
     }
 }
 

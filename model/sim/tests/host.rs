@@ -22,7 +22,8 @@ fn start(disk: MemoryDisk) -> Host {
     let config = Config::new(N1, Voters::new([1, 2, 3].map(NodeId))).unwrap();
     let timing = Timing::new(Span(1), Span(10)).unwrap();
     let node = Settings { timing, seed: 1, disk_io: DiskIo::Parallel, compaction: None };
-    let settings = HostSettings { node, limits: NodeLimits::default(), sessions_max: SESSIONS_MAX };
+    let settings =
+        HostSettings { node, limits: NodeLimits::default(), sessions_max: SESSIONS_MAX, listed: Vec::new() };
     Host::start(disk, (identity(), SEGMENT_BYTES), 1, config, settings, Time(0), || None).unwrap()
 }
 

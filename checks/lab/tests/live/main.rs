@@ -3,7 +3,9 @@
 mod etcd;
 mod hashicorp;
 mod language;
+mod operator;
 mod other_clients;
+mod recovery;
 mod support;
 mod verdicts;
 

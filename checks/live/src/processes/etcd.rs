@@ -282,6 +282,7 @@ impl System for Etcd {
             processes.system.syncs.lock().get(&name).cloned().unwrap_or_default();
         let started_us = processes.process_of(name).map_or(now.at_us, |process| process.started_us);
         Some(StatusDocument {
+            founding_id: None,
             server: name.to_string(),
             cluster: processes.token.clone(),
             version: processes.system.version.clone(),

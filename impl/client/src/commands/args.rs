@@ -188,10 +188,13 @@ pub struct AddArgs {
 /// Command of `snapshot`.
 #[derive(Debug, Subcommand)]
 pub enum SnapshotCommand {
-    /// Save a snapshot of the leader's store to a file
+    /// Save a snapshot of the store to a file: the leader's, or that of a stopped server
     Save {
         /// File to write; an existing file is replaced once the snapshot is complete
         file: PathBuf,
+        /// Read the log of a stopped server instead of asking the leader: its data directory, or its --wal-dir if it has one
+        #[arg(long, visible_alias = "wal-dir", value_name = "DIR")]
+        data_dir: Option<PathBuf>,
     },
     /// Create the data directory of one server of a new cluster from a snapshot, and print the command that starts it
     Restore(RestoreArgs),
@@ -211,10 +214,12 @@ pub struct RestoreArgs {
     /// Members of the new cluster with their peer addresses; the same for all servers
     #[arg(long, value_name = "n1=ADDRESS,…")]
     pub initial_cluster: Peers,
-    /// Beginning of the new cluster's token. A hash of the snapshot and the members is added, so that it never is the
-    /// old cluster's. Choose another one each time that you restore the same snapshot
-    #[arg(long, default_value = "restored", value_name = "TEXT")]
-    pub initial_cluster_token: String,
+    /// Directory to create for the write-ahead log, if the server is to run with --wal-dir
+    #[arg(long, value_name = "DIR")]
+    pub wal_dir: Option<PathBuf>,
+    /// More flags for the command that starts the server, such as --cluster-key-file
+    #[arg(last = true, value_name = "SERVER FLAGS")]
+    pub server_flags: Vec<String>,
 }
 
 /// Command of `wal`.

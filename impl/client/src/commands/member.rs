@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use raftlab_node::api::{Member, MemberRequest, Members, Standing};
 use raftlab_node::peers::HostPort;
 use raftlab_units::Failure;
+use raftlab_units::shell::ShellCommand;
 use serde_json::json;
 
 use super::args::{AddArgs, MemberCommand};
@@ -84,7 +85,11 @@ impl Context<'_> {
                 None => break format!("was added as a learner, but its promotion failed ({reason})"),
             }
         };
-        Err(try_again(format!("{server} {problem}. Try again with `raftlab client member promote {server}`")))
+        let endpoints: Vec<String> = self.endpoints.iter().map(ToString::to_string).collect();
+        let retry = ShellCommand::new("raftlab client member promote")
+            .word(server)
+            .flag("--endpoints", endpoints.join(","));
+        Err(try_again(format!("{server} {problem}. Try again with `{retry}`")))
     }
 
     /// Transfers leadership, and waits until it has moved. This replaces a transfer in progress, or cancels it if `to`

@@ -3,26 +3,27 @@
 use std::fs::{self, File};
 use std::io::{self, BufReader, ErrorKind, Write};
 use std::net::{Ipv4Addr, SocketAddr};
-use std::path::Path;
+use std::path::{self, Path, PathBuf};
 
 use raftlab_core::LogId;
-use raftlab_node::disk::{Directory, create_durably, sync_parent};
+use raftlab_node::backup::{self, Salvaged};
+use raftlab_node::disk::{Directory, create_durably, replace_file, sync_parent};
 use raftlab_node::kv::{RestoreError, Store};
 use raftlab_node::peers::Address;
-use raftlab_node::snapshots::{RESTORING, bootstrap};
 use raftlab_node::wal::Identity;
 use raftlab_node::wire::cluster_id;
 use raftlab_units::Failure;
+use raftlab_units::shell::ShellCommand;
 use serde_json::json;
 
-use super::Context;
 use super::args::RestoreArgs;
+use super::{Context, wal};
 use crate::client::Reason;
 
 impl Context<'_> {
     /// Saves a snapshot. The file gets its name only when it is complete and valid.
     pub async fn save_snapshot(&mut self, file: &Path) -> Result<(), Failure> {
-        let temporary = Path::new(&format!("{}.tmp", file.display())).to_path_buf();
+        let temporary = temporary_name(file);
         let saved = self.download(&temporary).await.and_then(|bytes| {
             let (store, _) = read(&temporary, "the server sent an invalid snapshot, which was not saved")?;
             let renamed = fs::rename(&temporary, file).and_then(|()| sync_parent(file));
@@ -49,32 +50,92 @@ impl Context<'_> {
         file.sync_all().map(|()| bytes).map_err(failed)
     }
 
-    /// Creates the data directory of one server of a new cluster, and prints the command that starts it.
+    /// Saves a snapshot from the log of a stopped server, which is in `dir`.
+    pub fn salvage_snapshot(&mut self, file: &Path, dir: &Path) -> Result<(), Failure> {
+        let Salvaged { store, refusal } = backup::from_log(&wal::open(dir)?).map_err(|error| {
+            Failure::data(format!("no snapshot was saved from {}: {error}", dir.display()))
+        })?;
+        if let Some(proof) = refusal {
+            self.note(&format!("warning: {proof}. Use this snapshot only if no server has newer data"));
+        }
+
+        let keys = store.len();
+        let LogId { term, index } = store.applied();
+        let bytes = write(file, store).map_err(|error| Failure::at(file, &error))?;
+        self.note(
+            "The snapshot has everything in this server's log, also writes that were never\n\
+             acknowledged. It lacks those that only other servers received. If several\n\
+             servers have data, use the snapshot with the highest term, then highest index.",
+        );
+        let text = format!(
+            "saved {keys} keys up to term {term}, index {index} ({bytes} bytes) to {}",
+            file.display()
+        );
+        self.print(json!({ "keys": keys, "term": term, "index": index, "bytes": bytes }), &text)
+    }
+
+    /// Creates the directories of one server of a new cluster, and prints the command that starts it.
     pub fn restore_snapshot(&mut self, args: &RestoreArgs) -> Result<(), Failure> {
-        let RestoreArgs { file, name, data_dir, initial_cluster, .. } = args;
+        let RestoreArgs { file, name, data_dir, initial_cluster, wal_dir, .. } = args;
         let address = initial_cluster.get(*name).ok_or_else(|| {
             Failure::usage(format!("--name {name} is not in --initial-cluster {initial_cluster}: add it"))
         })?;
-        check_empty(data_dir)?;
+        check_empty("--data-dir", data_dir)?;
+        if let Some(wal_dir) = wal_dir {
+            check_empty("--wal-dir", wal_dir)?;
+            if path::absolute(wal_dir).ok() == path::absolute(data_dir).ok() {
+                return Err(Failure::usage(
+                    "--wal-dir is the data directory: choose another one, or leave it out",
+                ));
+            }
+        }
         let (store, checksum) = read(file, &format!("{} was not restored", file.display()))?;
-        let (keys, last, log) = (store.len(), store.applied(), data_dir.join(RESTORING));
-        let token = token(args, last, checksum);
-        let disk = create_durably(data_dir).and_then(|()| Directory::open(&log));
-        let disk = disk.map_err(|error| Failure::at(&log, &error))?;
-        let identity = Identity { cluster: cluster_id(&token), server: *name };
-        bootstrap(disk, identity, store, initial_cluster).inspect_err(|_| _ = fs::remove_dir_all(&log))?;
-        // The log gets its name only now: half of the work would be a valid log without the data.
-        let renamed = fs::rename(&log, data_dir.join("log")).and_then(|()| sync_parent(&log));
-        renamed.map_err(|error| Failure::at(&log, &error))?;
+        let keys = store.len();
+        let last = store.applied();
+
+        // The token comes first. With it, a server refuses a restore that was interrupted.
+        let token = backup::token(last, checksum, initial_cluster);
+        create_durably(data_dir)
+            .and_then(|()| replace_file(&data_dir.join(backup::TOKEN_FILE), format!("{token}\n")))
+            .map_err(|error| Failure::at(data_dir, &error))?;
+        let log_dir = wal_dir.clone().unwrap_or_else(|| data_dir.join("log"));
+        let disk = Directory::open(&log_dir).map_err(|error| Failure::at(&log_dir, &error))?;
+        backup::restore(
+            disk,
+            Identity { cluster: cluster_id(&token), server: *name },
+            store,
+            initial_cluster,
+        )?;
+
         self.note(&format!(
-            "restored {keys} keys up to index {} to {}. Restore the same file for the other servers, and start each \
-             with its command. On several machines, add --cluster-key-file",
+            "restored {keys} keys up to index {} to {}\n\
+             Restore the same file for every server, and start each with its command:",
             last.index,
             data_dir.display()
         ));
         let command = start_command(args, &address, &token);
         self.print(json!({ "keys": keys, "index": last.index, "token": token, "command": command }), &command)
     }
+}
+
+/// Writes a store to a file, and returns its length. The file gets its name only when it is complete.
+fn write(path: &Path, store: Store) -> io::Result<usize> {
+    let temporary = temporary_name(path);
+    let mut file = File::create(&temporary)?;
+    let mut bytes = 0;
+    for piece in store.into_pieces() {
+        file.write_all(&piece)?;
+        bytes += piece.len();
+    }
+
+    file.sync_all()?;
+    fs::rename(&temporary, path)?;
+    sync_parent(path)?;
+    Ok(bytes)
+}
+
+fn temporary_name(path: &Path) -> PathBuf {
+    format!("{}.tmp", path.display()).into()
 }
 
 /// Reads a store from a file. `consequence` begins the error message if it is invalid.
@@ -86,11 +147,11 @@ fn read(path: &Path, consequence: &str) -> Result<(Store, [u8; 4]), Failure> {
     })
 }
 
-fn check_empty(dir: &Path) -> Result<(), Failure> {
+fn check_empty(flag: &str, dir: &Path) -> Result<(), Failure> {
     let first: io::Result<_> = fs::read_dir(dir).map(|mut entries| entries.next());
     match first {
         Ok(Some(_)) => Err(Failure::usage(format!(
-            "--data-dir {} is not empty: choose a new directory, or move this one away",
+            "{flag} {} is not empty: choose a new directory, or move this one away",
             dir.display()
         ))),
         Err(error) if error.kind() != ErrorKind::NotFound => Err(Failure::at(dir, &error)),
@@ -98,32 +159,27 @@ fn check_empty(dir: &Path) -> Result<(), Failure> {
     }
 }
 
-/// Returns the token of the new cluster, which is the same for all its servers.
-///
-/// A backup does not say which token its cluster had. So even a token from the user gets a suffix: with the old one, a
-/// server of the old cluster could win an election in the new one, and replace its data.
-fn token(args: &RestoreArgs, last: LogId, checksum: [u8; 4]) -> String {
-    let hash = cluster_id(&format!("{last} {:08x} {}", u32::from_le_bytes(checksum), args.initial_cluster));
-    format!("{}-{:012x}", args.initial_cluster_token, hash >> 80)
-}
-
-/// Returns the command that starts the restored server. It listens for clients on loopback.
+/// Returns the command that starts the restored server. Unless the user's flags say otherwise, it listens for clients on
+/// loopback.
 fn start_command(args: &RestoreArgs, Address { peer, http }: &Address, token: &str) -> String {
     let listen_peer = peer.socket_addr().unwrap_or(SocketAddr::from((Ipv4Addr::UNSPECIFIED, peer.port())));
     let http_port = http.as_ref().map_or(9000 + args.name.0 % 1000, |http| http.port().into());
-    format!(
-        "raftlab-server --name {} --data-dir {} --listen-peer {} --listen-http 127.0.0.1:{http_port} \
-         --initial-cluster {} --initial-cluster-token {}",
-        args.name,
-        quoted(&args.data_dir.to_string_lossy()),
-        quoted(&listen_peer.to_string()),
-        quoted(&args.initial_cluster.to_string()),
-        quoted(token)
-    )
-}
+    let defaults =
+        [("--listen-peer", listen_peer.to_string()), ("--listen-http", format!("127.0.0.1:{http_port}"))];
 
-/// Returns `text` as one word of a shell.
-fn quoted(text: &str) -> String {
-    let is_plain = text.chars().all(|c| c.is_ascii_alphanumeric() || "-_./:,=@".contains(c));
-    if is_plain { text.into() } else { format!("'{}'", text.replace('\'', r"'\''")) }
+    let mut command =
+        ShellCommand::new("raftlab-server").flag("--name", args.name).path("--data-dir", &args.data_dir);
+    if let Some(wal_dir) = &args.wal_dir {
+        command = command.path("--wal-dir", wal_dir);
+    }
+    for (flag, value) in defaults {
+        if !args.server_flags.iter().any(|given| given.starts_with(flag)) {
+            command = command.flag(flag, value);
+        }
+    }
+    command
+        .flag("--initial-cluster", &args.initial_cluster)
+        .flag("--initial-cluster-token", token)
+        .words(&args.server_flags)
+        .to_string()
 }

@@ -24,7 +24,14 @@ impl Context<'_> {
                 "",
             )?;
         }
-        let Inspected { identity, durable, recovery } = inspected?.ok_or_else(|| no_log(dir))?;
+        let Inspected { identity, durable, known, recovery } = inspected?.ok_or_else(|| no_log(dir))?;
+        if let Some(proof) = known.refusal() {
+            if self.is_json() {
+                self.print(json!({ "good": false, "what": proof.to_string() }), "")?;
+            }
+            return Err(Failure::data(format!("{proof}. No server will start from this log")));
+        }
+
         let Identity { server, cluster } = identity;
         let (cluster, term, last) = (format!("{cluster:032x}"), durable.term, durable.log.last());
         let text = format!("good: {server} of cluster {cluster}; {recovery}; term {term}, last entry {last}");
@@ -53,7 +60,7 @@ impl Context<'_> {
 }
 
 /// Opens the log. `dir` is the directory of the log, or a data directory that contains it.
-fn open(dir: &Path) -> Result<Directory, Failure> {
+pub(super) fn open(dir: &Path) -> Result<Directory, Failure> {
     let inner = dir.join("log");
     let log = if inner.is_dir() { &inner } else { dir };
     Directory::open_to_read(log).map_err(|error| match error.kind() {

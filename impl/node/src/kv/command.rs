@@ -44,10 +44,17 @@ pub enum Command {
         /// Addresses of the server.
         address: Address,
     },
-    /// Opens a session (dissertation 6.3). Its id is the index of this entry. If too many sessions are open, another
-    /// one expires ([`Sessions::open`](raftlab_core::Sessions::open)).
+    /// Opens a session (dissertation 6.3). Its id follows from the index of this entry. If too many sessions are open,
+    /// another one expires ([`Sessions::open`](raftlab_core::Sessions::open)).
     Open,
+    /// Gives the cluster its founding id, unless it has one.
+    Found(FoundingId),
 }
+
+/// Random number that the first leader of a cluster puts into the log. It tells the cluster from every other one, even
+/// from one that was started with the same flags, or restored from the same backup.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct FoundingId(pub u64);
 
 /// Part of a membership change that the store records.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -132,7 +139,7 @@ impl Command {
             Command::Note { address, .. } | Command::Prepare(MemberChange::Add(_, address)) => {
                 address.http.iter().chain([&address.peer]).filter_map(HostPort::name).map(str::len).sum()
             }
-            Command::Open | Command::Prepare(MemberChange::Remove(_)) => 0,
+            Command::Open | Command::Found(_) | Command::Prepare(MemberChange::Remove(_)) => 0,
         };
         AROUND_BYTES_MAX + bytes
     }
@@ -225,12 +232,19 @@ impl fmt::Debug for Bytes {
     }
 }
 
+impl fmt::Display for FoundingId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:016x}", self.0)
+    }
+}
+
 impl fmt::Display for Command {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let shown =
             |bytes: &Option<Bytes>| bytes.as_ref().map_or("nothing".into(), |bytes| format!("{bytes:?}"));
         match self {
             Command::Open => f.write_str("open"),
+            Command::Found(founding_id) => write!(f, "found cluster {founding_id}"),
             Command::Prepare(MemberChange::Add(server, at)) => {
                 write!(f, "prepare to add {server} at {}", at.peer)
             }

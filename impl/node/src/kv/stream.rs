@@ -19,11 +19,11 @@ use crc32c::Crc32cReader;
 use raftlab_core::{Index, LogId, NodeId, Sessions};
 use serde::{Deserialize, Serialize};
 
-use super::{Bytes, MemberChange, Response, SHARDS, Shard, Store, Stored, shard_of};
+use super::{Bytes, FoundingId, MemberChange, Response, SHARDS, Shard, Store, Stored, shard_of};
 use crate::peers::Peers;
 
 /// Version of the format.
-const FORMAT: u8 = 3;
+const FORMAT: u8 = 4;
 
 /// Length at which a piece of the stream is passed on.
 const PIECE_BYTES: usize = 256 << 10;
@@ -61,6 +61,7 @@ struct Head {
     peers: Peers,
     removed: BTreeSet<NodeId>,
     prepared: Option<MemberChange>,
+    founding_id: Option<FoundingId>,
     pairs: u64,
 }
 
@@ -87,8 +88,9 @@ impl Store {
     /// done.
     pub fn into_pieces(self) -> impl Iterator<Item = Vec<u8>> {
         let pairs = self.len() as u64;
-        let Store { applied, shards, sessions, peers, removed, prepared } = self;
-        let head = frame(vec![FORMAT], &Head { applied, sessions, peers, removed, prepared, pairs });
+        let Store { applied, shards, sessions, peers, removed, prepared, founding_id } = self;
+        let head =
+            frame(vec![FORMAT], &Head { applied, sessions, peers, removed, prepared, founding_id, pairs });
         let mut pairs = shards.into_iter().flat_map(Arc::unwrap_or_clone);
         let body = std::iter::from_fn(move || {
             let mut piece = Vec::new();
@@ -132,7 +134,7 @@ impl Store {
         if format != FORMAT {
             return Err(RestoreError::Format(format));
         }
-        let Head { applied, sessions, peers, removed, prepared, pairs } =
+        let Head { applied, sessions, peers, removed, prepared, founding_id, pairs } =
             read_frame(&mut stream, &mut buffer)?;
         let (mut shards, mut last) = (vec![Shard::new(); SHARDS], None);
         for _ in 0..pairs {
@@ -152,7 +154,7 @@ impl Store {
             return Err(RestoreError::Malformed);
         }
         let shards = shards.into_iter().map(Arc::new).collect();
-        Ok((Store { applied, shards, sessions, peers, removed, prepared }, checksum))
+        Ok((Store { applied, shards, sessions, peers, removed, prepared, founding_id }, checksum))
     }
 }
 

@@ -30,6 +30,9 @@ impl Node {
             role_reason: _,
             lag: _,
             last_read: _,
+            founding_id: _,
+            founded_in: _,
+            proposed_addresses: _,
             counters: _,
         } = self;
         let raft = driver.raft();

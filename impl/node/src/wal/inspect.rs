@@ -4,6 +4,7 @@ use raftlab_core::Durable;
 
 use super::error::{Identity, OpenError, Recovery};
 use super::recover::{self, Record, Recovered};
+use crate::amnesia::KnownWrites;
 use crate::disk::Disk;
 
 /// Log from which a server could start.
@@ -13,6 +14,8 @@ pub struct Inspected {
     pub identity: Identity,
     /// State from which the server would start.
     pub durable: Durable,
+    /// What the server knows of its own writes, of its peers', and of its cluster.
+    pub known: KnownWrites,
     /// Summary of the recovery.
     pub recovery: Recovery,
 }
@@ -29,6 +32,6 @@ pub fn inspect<D: Disk>(disk: &D, show: &mut dyn FnMut(&Record<'_>)) -> Result<O
     let owner = recover::owner(disk)?;
     // Without a segment there is no owner. Then no file can belong to another server either.
     let identity = owner.unwrap_or(Identity { cluster: 0, server: raftlab_core::NodeId(0) });
-    let Recovered { durable, report: recovery, .. } = recover::recover(disk, identity, show)?;
-    Ok(owner.map(|identity| Inspected { identity, durable, recovery }))
+    let Recovered { durable, known, report: recovery, .. } = recover::recover(disk, identity, show)?;
+    Ok(owner.map(|identity| Inspected { identity, durable, known, recovery }))
 }

@@ -29,7 +29,7 @@ use super::frame::{Seed, u32_at};
 pub const HEADER_BYTES: usize = 128;
 
 /// Format of the segments that this program writes and reads.
-pub const FORMAT: u32 = 5;
+pub const FORMAT: u32 = 6;
 
 const MAGIC: &[u8; 8] = b"raftlog\n";
 

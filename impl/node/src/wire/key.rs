@@ -11,6 +11,8 @@ use std::{
     os::unix::fs::{DirBuilderExt, PermissionsExt},
 };
 
+use raftlab_units::shell::quoted;
+
 use super::TAG_BYTES;
 
 /// Context string that separates the fault injection token from other keys derived from the same secret.
@@ -34,8 +36,9 @@ pub enum KeyError {
     /// The file does not exist. A new key is not created, because the other machines would not have it.
     #[error(
         "the key file {path} does not exist. If the cluster has a key, copy it from another server. If not, create one with \
-         `(umask 077; mkdir -p {dir}; openssl rand -hex 32 > {path})`, and copy it to every server",
-        path = .0.display(), dir = .0.parent().filter(|dir| *dir != "").unwrap_or(Path::new(".")).display()
+         `(umask 077; mkdir -p {dir}; od -An -tx1 -N32 /dev/urandom | tr -d ' \\n' > {path})`, and copy it to every server",
+        path = quoted(&.0.to_string_lossy()),
+        dir = quoted(&.0.parent().filter(|dir| *dir != "").unwrap_or(Path::new(".")).to_string_lossy())
     )]
     Missing(PathBuf),
     /// Other users can read or write the file.

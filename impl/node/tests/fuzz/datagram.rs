@@ -84,7 +84,12 @@ fn datagram(source: &mut Source) -> Vec<u8> {
     let message = message(source);
     let mut content = postcard::to_stdvec(&message).expect("a message has an encoding");
     let mut write = || WriteId { incarnation: source.number(), number: source.number() };
-    let claims = Claims { last: write(), earlier: write(), of_receiver: write() };
+    let claims = Claims {
+        last: write(),
+        earlier: write(),
+        of_receiver: write(),
+        founding_id: Some(raftlab_node::kv::FoundingId(u64::MAX)),
+    };
     let header = Header { receiver_incarnation, sequence, stamps, claims };
     let sent = codec(from, incarnation).encode(OWN, header, Some(&message), &mut bytes);
     assert!(sent.is_some(), "the message fits into a datagram");

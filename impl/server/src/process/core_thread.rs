@@ -7,14 +7,13 @@ use std::sync::mpsc::SyncSender;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use raftlab_core::{Batch, Input as CoreInput, Term, Time, Timer};
+use raftlab_core::{Batch, Input as CoreInput, Time, Timer};
 use raftlab_node::chaos::Fault;
 use raftlab_node::clock::{Clock, TRUE_RATE_PPM};
 use raftlab_node::event::EventKind;
 use raftlab_node::journal::Journal;
-use raftlab_node::kv::Command;
-use raftlab_node::node::{Node, NodeInput, Output, Request, RequestId};
-use raftlab_node::peers::{Address, Peers};
+use raftlab_node::node::{Node, NodeInput, Output, RequestId};
+use raftlab_node::peers::Peers;
 use raftlab_node::status::Status;
 use tracing::trace_span;
 
@@ -32,9 +31,6 @@ const WAIT_MAX: Duration = Duration::from_millis(50);
 /// Minimum time between two updates of the published status. Changes of the role, term, leader or membership are
 /// published at once.
 const PUBLISH_INTERVAL: Duration = Duration::from_millis(1);
-
-/// ID of the requests that the server makes itself. No client waits for their replies.
-const OWN_REQUEST: RequestId = RequestId(0);
 
 /// Choice of the thread that writes the log to disk.
 #[derive(Debug)]
@@ -56,15 +52,13 @@ pub struct Core {
     /// Journal in which all inputs of the core are recorded. `None` without `--record`.
     pub journal: Option<Journal>,
     pub shared: Arc<Shared>,
-    /// Addresses of this server. It records them in the log when it is the leader.
-    pub address: Address,
     pub clock: Clock,
     pub clients: BTreeMap<RequestId, Respond>,
     pub request_id: u64,
-    /// Addresses that the transport already knows.
-    pub known: Peers,
-    /// Last term in which this server, as leader, recorded its own addresses in the log.
-    pub address_recorded_in: Term,
+    /// Addresses from the log that the transport already knows.
+    pub logged: Peers,
+    /// Real time at which all members were last greeted.
+    pub announced_at: Time,
     pub published: Option<Instant>,
 }
 
@@ -99,13 +93,33 @@ impl Core {
                 self.handle(input)?;
             }
             self.node.wake(self.now());
-            self.record_own_address();
-            self.carry_out()?;
-            if !self.node.raft().is_removed() {
-                self.port.greet_if_due(self.node.raft().peers());
+            if self.node.raft().is_leader() {
+                self.node.record_addresses(self.now(), &self.port.announced());
             }
+            self.carry_out()?;
+            self.greet_members();
             self.publish_if_due();
         }
+    }
+
+    /// Tells the guard who the members are, and greets those that are due.
+    fn greet_members(&mut self) {
+        if let Some(founding_id) = self.node.store().founding_id() {
+            self.shared.amnesia().set_founding_id(founding_id);
+        }
+        let raft = self.node.raft();
+        if raft.is_removed() {
+            return;
+        }
+
+        // Messages usually take the place of greetings. But only a greeting has the address, which a member may lack.
+        if self.announced_at.after(self.node.timing().election()) <= self.real() {
+            self.announced_at = self.real();
+            for member in raft.peers() {
+                self.port.greet(member);
+            }
+        }
+        self.port.greet_if_due(raft.peers());
     }
 
     /// Carries out the node's output. The journal is written first: nothing may leave the server before the inputs that
@@ -129,7 +143,7 @@ impl Core {
                 let _ = batches.send(batch);
             }
             for (to, message) in &messages {
-                self.port.send(*to, Some(message), &mut self.datagram);
+                self.port.send(*to, message, &mut self.datagram);
             }
             for job in jobs {
                 self.snapshots.submit(job);
@@ -181,7 +195,7 @@ impl Core {
                 self.clients.insert(RequestId(self.request_id), respond);
                 self.step(NodeInput::Request(RequestId(self.request_id), request));
             }
-            Input::Amnesia(proof) => return Err(EndError::Amnesia(proof, self.address.clone())),
+            Input::Amnesia(proof) => return Err(EndError::Amnesia(proof)),
             Input::Snapshot(done) => self.step(NodeInput::Snapshot(done?)),
             Input::Pause(span) => {
                 self.shared.fired.increment(Fault::Pause);
@@ -223,9 +237,9 @@ impl Core {
 
     fn publish(&mut self, before: &Status) {
         let status = Status::of(&self.node);
-        if status.peers != self.known {
-            self.known = status.peers.clone();
-            self.port.learn(&self.known);
+        if status.peers != self.logged {
+            self.logged = status.peers.clone();
+            self.port.update_addresses(|book| book.logged = status.peers.clone());
         }
         for kind in before.changes(&status) {
             let is_new_leader = matches!(kind, EventKind::Leader { .. });
@@ -235,20 +249,5 @@ impl Core {
         self.shared.set_timers(self.now().0);
         self.shared.publish(status);
         self.published = Some(Instant::now());
-    }
-
-    /// Records the leader's own addresses in the log, once per term, so that every server can redirect clients to it.
-    fn record_own_address(&mut self) {
-        let raft = self.node.raft();
-        let (own, term) = (raft.id(), raft.term());
-        if !raft.is_leader()
-            || self.address_recorded_in == term
-            || self.node.store().peers().get(own).as_ref() == Some(&self.address)
-        {
-            return;
-        }
-        self.address_recorded_in = term;
-        let note = Request::Execute(Command::Note { server: own, address: self.address.clone() });
-        self.step(NodeInput::Request(OWN_REQUEST, note));
     }
 }

@@ -36,7 +36,7 @@ pub fn write_batches(mut wal: Log, batches: &Receiver<Batch>, done: &Inputs, sha
         let written = write(&mut wal, batch, shared);
         let has_failed = written.is_err();
         if done.send(Input::Written(written)).is_err() || has_failed {
-            return;
+            return save_before_exit(&mut wal, shared);
         }
         has_more_to_prepare = true;
     }
@@ -56,7 +56,8 @@ pub fn save_if_due(wal: &mut Log, shared: &Shared) -> Result<(), WriteError> {
     if is_due { write_with_ids(wal, &[], shared) } else { Ok(()) }
 }
 
-/// Saves the writes that peers have announced. If that fails, the next start only knows a little less.
+/// Saves the writes that peers have announced, and the proof if this server has lost data. If the disk fails, there is no
+/// other place for them.
 pub fn save_before_exit(wal: &mut Log, shared: &Shared) {
     let _ = write_with_ids(wal, &[], shared);
 }

@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use raftlab_core::NodeId;
-use raftlab_node::amnesia::Amnesia;
+use raftlab_node::amnesia::{Amnesia, GuardError};
 use raftlab_node::kv::RestoreError;
-use raftlab_node::peers::{Address, PeersError};
+use raftlab_node::peers::PeersError;
 use raftlab_node::snapshots::JobError;
 use raftlab_node::wal::{OpenError, WriteError};
 use raftlab_node::wire::KeyError;
@@ -54,8 +54,7 @@ pub enum StartError {
     #[error(
         "the log directory {} is empty, but {} shows that {server} has run before. With a new log, it would forget \
          its votes and the entries that it acknowledged. If the log is on a disk that is not mounted, mount it. If \
-         the log is lost, remove {server} from the cluster and add it under a new name: `raftlab client member remove \
-         {server}`, then `raftlab client member add`",
+         it is in another directory, set --wal-dir",
         log_dir.display(), data_dir.display()
     )]
     LogGone {
@@ -66,9 +65,46 @@ pub enum StartError {
         /// Data directory of the server.
         data_dir: PathBuf,
     },
-    /// A restore into this data directory was interrupted.
-    #[error("`snapshot restore` has not finished in {}: remove the directory, and restore again", .0.display())]
-    HalfRestored(PathBuf),
+    /// The data directory has a log, but `--wal-dir` names another directory.
+    #[error(
+        "--wal-dir is {}, but this server has a log in {}, which it would ignore. Remove --wal-dir, or move that log \
+         there",
+        given.display(), found.display()
+    )]
+    OtherLogDir {
+        /// Directory that contains the log.
+        found: PathBuf,
+        /// Directory that the flag names.
+        given: PathBuf,
+    },
+    /// The data directory was restored for a cluster with another token.
+    #[error(
+        "{} was restored from a backup, for a new cluster. Start the server with the command that the restore \
+         printed, or add this flag: --initial-cluster-token {token}",
+        data_dir.display()
+    )]
+    OtherToken {
+        /// Data directory of the server.
+        data_dir: PathBuf,
+        /// Token of the restored cluster.
+        token: String,
+    },
+    /// The token is that of a restored cluster, but the log does not have the backup.
+    #[error(
+        "the token {token} belongs to a cluster that was restored from a backup, but {} does not contain that backup. \
+         The server would start without the data. Use the --data-dir and --wal-dir that the restore printed. If the \
+         restore was left out on this machine, or did not finish, remove both directories and restore again",
+        log_dir.display()
+    )]
+    NotRestored {
+        /// Token of the cluster.
+        token: String,
+        /// Directory of the log.
+        log_dir: PathBuf,
+    },
+    /// A peer has proved at an earlier start that the log lacks writes that were synced.
+    #[error("{}", explain_loss(.0))]
+    Amnesia(Amnesia),
     /// The log cannot be read.
     #[error(transparent)]
     Log(#[from] OpenError),
@@ -77,7 +113,41 @@ pub enum StartError {
     Snapshot(#[from] RestoreError),
 }
 
+/// Explains what it means that a server has lost data.
+fn explain_loss(proof: &Amnesia) -> String {
+    format!(
+        "{proof}.\n\
+         Its directory was empty or an old copy, so it has forgotten votes or entries,\n\
+         and it will never start from this directory again. If it has run like this for\n\
+         a while, acknowledged writes may already be lost.\n\n\
+         If its disk is not mounted, mount it and start {server} again.\n\
+         If {server} has moved, and this is its old machine, leave this server off.",
+        server = proof.server
+    )
+}
+
+impl From<GuardError> for StartError {
+    fn from(error: GuardError) -> StartError {
+        match error {
+            GuardError::Disk(error) => StartError::Log(error.into()),
+            GuardError::Refused(proof) => StartError::Amnesia(proof),
+        }
+    }
+}
+
 impl StartError {
+    /// Returns whether the server's data may be gone for good, so that it has to be replaced.
+    pub fn is_loss(&self) -> bool {
+        matches!(
+            self,
+            StartError::Amnesia(_)
+                | StartError::LogGone { .. }
+                | StartError::NotRestored { .. }
+                | StartError::Log(OpenError::Damaged { .. } | OpenError::Missing(_))
+                | StartError::Snapshot(RestoreError::Malformed)
+        )
+    }
+
     /// Returns a function that adds a path to an I/O error.
     pub(super) fn at(path: &Path) -> impl Fn(io::Error) -> StartError + Copy {
         move |error| StartError::Directory { path: path.to_path_buf(), error }
@@ -115,28 +185,22 @@ pub enum EndError {
     /// A job on snapshot files failed.
     #[error(transparent)]
     Snapshot(#[from] JobError),
-    /// A peer has proved that the log lacks writes that were synced. Contains the addresses of this server.
-    #[error(
-        "{0}.\n\
-         Its directory was empty or an old copy, so it has forgotten votes or entries.\n\
-         If it has run like this for a while, acknowledged writes may already be lost.\n\n\
-         If its disk is not mounted, mount it and start {server} again. Otherwise replace it.\n\
-         NEW is a name that this cluster has never used:\n  \
-         raftlab client member remove {server}\n  \
-         raftlab client member add NEW --learner --peer {peer}{http}\n  \
-         raftlab-server FLAGS_OF_{server} --name NEW --data-dir EMPTY_DIR --initial-cluster-state existing\n  \
-         raftlab client member promote NEW\n\n\
-         That needs a majority of intact servers. If there is none, accept the loss:\n\
-         start all servers once with --unsafe-forget-peers.",
-        server = .0.server, peer = .1.peer, http = .1.http.as_ref().map_or(String::new(), |http| format!(" --http {http}"))
-    )]
-    Amnesia(Amnesia, Address),
+    /// A peer has proved that the log lacks writes that were synced.
+    #[error("{}", explain_loss(.0))]
+    Amnesia(Amnesia),
     /// The journal cannot be written. The server must stop, because nothing may leave that is not recorded.
     #[error("cannot write the journal: {0}. Free some space or check the disk, or remove --record")]
     Journal(io::Error),
     /// A thread panicked: a bug.
     #[error("a thread of the server panicked. This is a bug: the message of the panic is on stderr")]
     Panic,
+}
+
+impl EndError {
+    /// Returns whether the server's data may be gone for good, so that it has to be replaced.
+    pub fn is_loss(&self) -> bool {
+        matches!(self, EndError::Amnesia(_) | EndError::Snapshot(JobError::Damaged(_)))
+    }
 }
 
 impl From<EndError> for Failure {

@@ -1,4 +1,4 @@
-//! Protection against a changed `--initial-cluster` flag and against a lost log.
+//! Protection against a changed `--initial-cluster` flag, a lost log, and flags that miss a restored backup.
 //!
 //! The log contains the membership. Until the first change of members, that is the membership of the flag
 //! `--initial-cluster`, which every start passes again. If someone edits the flag on some servers, these count other
@@ -9,12 +9,11 @@ use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
 
-use raftlab_core::{Config, NodeId};
+use raftlab_core::{Config, Durable};
 use raftlab_node::disk::{Directory, replace_file};
-use raftlab_node::snapshots::RESTORING;
-use raftlab_node::wal;
+use raftlab_node::{backup, wal};
 
-use super::StartError;
+use super::{Options, StartError};
 
 /// Name of the file in the data directory that contains the initial members. Existing directories depend on it.
 const FILE: &str = "founders";
@@ -39,26 +38,66 @@ pub fn check(data_dir: &Path, config: &Config, allow_others: bool) -> Result<(),
     }
 }
 
-/// Checks that the log of a server that has run before still exists. With a new log, the server would forget its
-/// votes and the entries that it acknowledged.
+/// Checks that the flags do not pass over what the data directory contains. Creates nothing.
+///
+/// # Errors
+///
+/// Returns an error if the directory was restored for another token, or has a log although `--wal-dir` names another one.
+pub fn check_directories(options: &Options) -> Result<(), StartError> {
+    let data_dir = options.data_dir.clone();
+    let token_file = data_dir.join(backup::TOKEN_FILE);
+    match fs::read_to_string(&token_file) {
+        Ok(token) if token.trim() != options.token => {
+            return Err(StartError::OtherToken { data_dir, token: token.trim().to_string() });
+        }
+        Err(error) if error.kind() == ErrorKind::PermissionDenied => {
+            return Err(StartError::at(&token_file)(error));
+        }
+        _ => {}
+    }
+
+    let inner = data_dir.join("log");
+    let has_inner_log =
+        Directory::open_unlocked(&inner).and_then(|disk| wal::is_new(&disk)).is_ok_and(|is_new| !is_new);
+    let is_elsewhere = fs::canonicalize(options.log_dir()).ok() != fs::canonicalize(&inner).ok();
+    if has_inner_log && is_elsewhere {
+        return Err(StartError::OtherLogDir { found: inner, given: options.log_dir() });
+    }
+    Ok(())
+}
+
+/// Checks that a server may create a new log, if there is none. One that has run before would forget its votes and the
+/// entries that it acknowledged.
 ///
 /// The file with the initial members is written after the log, so it proves that there was one.
 ///
 /// # Errors
 ///
-/// Returns an error if the log is gone or only partly restored from a backup, or a directory cannot be read.
-pub fn check_log(
-    disk: &Directory,
-    log_dir: &Path,
-    data_dir: &Path,
-    server: NodeId,
-) -> Result<(), StartError> {
-    if data_dir.join(RESTORING).exists() {
-        return Err(StartError::HalfRestored(data_dir.to_path_buf()));
+/// Returns an error if the log is gone, a backup is missing, or the directory cannot be read.
+pub fn check_log(disk: &Directory, options: &Options) -> Result<(), StartError> {
+    let log_dir = options.log_dir();
+    if !wal::is_new(disk).map_err(StartError::at(&log_dir))? {
+        return Ok(());
     }
-    if data_dir.join(FILE).exists() && wal::is_new(disk).map_err(StartError::at(log_dir))? {
-        let (log_dir, data_dir) = (log_dir.to_path_buf(), data_dir.to_path_buf());
-        return Err(StartError::LogGone { server, log_dir, data_dir });
+
+    if options.data_dir.join(FILE).exists() {
+        return Err(StartError::LogGone {
+            server: options.config.id(),
+            log_dir,
+            data_dir: options.data_dir.clone(),
+        });
+    }
+    check_backup(options, &Durable::default())
+}
+
+/// Checks that an initial member of a restored cluster has the backup in its log.
+///
+/// # Errors
+///
+/// Returns an error if it has not.
+pub fn check_backup(options: &Options, durable: &Durable) -> Result<(), StartError> {
+    if backup::is_missing(&options.token, &options.config, durable) {
+        return Err(StartError::NotRestored { token: options.token.clone(), log_dir: options.log_dir() });
     }
     Ok(())
 }

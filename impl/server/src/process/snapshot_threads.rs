@@ -48,7 +48,7 @@ fn run_jobs(mut snapshots: Snapshots<Directory>, jobs: &Receiver<Job>, port: &Po
     for job in jobs.iter().take_while(|_| !port.shared.is_stopping()) {
         // Sending to the core fails only if the process is stopping.
         match snapshots.run(job) {
-            Ok(Done::Message(to, message)) => port.send(to, Some(&message), &mut datagram),
+            Ok(Done::Message(to, message)) => port.send(to, &message, &mut datagram),
             Ok(Done::Input(input)) => _ = core.send(Input::Snapshot(Ok(input))),
             Ok(Done::Nothing) => {}
             Err(failed) => return core.send(Input::Snapshot(Err(failed))).unwrap_or(()),

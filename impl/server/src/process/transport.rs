@@ -4,7 +4,7 @@
 //!
 //! A datagram names the sender's and the receiver's incarnation. A server that starts sends every peer a greeting, a
 //! datagram without a message, and so tells it the new incarnation. Later greetings tell it about synced writes
-//! ([`amnesia`](raftlab_node::amnesia)).
+//! ([`amnesia`](raftlab_node::amnesia)). Each greeting also announces its sender's address, so that servers can move.
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
@@ -14,15 +14,18 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex, RwLock};
-use raftlab_core::{Message, NodeId, Span, Time};
+use raftlab_core::{LogId, Message, NodeId, Span, Time};
 use raftlab_node::chaos::Delivery;
-use raftlab_node::peers::{Address, HostPort, Peers};
+use raftlab_node::peers::{Address, AddressBook, HostPort, Peers};
 use raftlab_node::queue::Queue;
 use raftlab_node::traffic::Kind;
-use raftlab_node::wire::{Codec, DATAGRAM_BYTES_MAX, Dropped, Pieces, Received, VERSION, split};
+use raftlab_node::wire::{
+    Announcement, Codec, DATAGRAM_BYTES_MAX, Dropped, Pieces, Received, VERSION, split,
+};
 use raftlab_units::micros;
 use tracing::{info, warn};
 
+use super::contacts::Contacts;
 use super::inputs::Inputs;
 use super::shared::Shared;
 use super::{Input, Rejected, STOP_CHECK_INTERVAL, resolver};
@@ -40,7 +43,13 @@ pub struct Port {
     mtu: u16,
     /// True once a message seems to have been lost. From then on, long datagrams are sent in [`Pieces`].
     is_lossy: AtomicBool,
+    /// Addresses that this server advertises.
+    pub address: Address,
+    /// Addresses by their source. Locked before `known`.
+    book: Mutex<AddressBook>,
+    /// Addresses in use: those that the book prefers, and the sources of datagrams from servers that it lacks.
     pub known: KnownPeers,
+    pub contacts: Contacts,
     /// Destination of the datagrams for each server: its known address, resolved. Locked after `known`.
     routes: RwLock<BTreeMap<NodeId, SocketAddr>>,
     /// Datagrams that a link fault holds back.
@@ -60,14 +69,39 @@ enum Datagram {
 
 impl Port {
     /// Returns a port that uses this socket and knows no other server yet.
-    pub fn new(socket: UdpSocket, codec: Codec, mtu: u16, shared: Arc<Shared>) -> Port {
-        let (is_lossy, known, routes, delayed, delayed_changed) = Default::default();
-        Port { socket, shared, codec, mtu, is_lossy, known, routes, delayed, delayed_changed }
+    pub fn new(socket: UdpSocket, codec: Codec, mtu: u16, address: Address, shared: Arc<Shared>) -> Port {
+        let announced = Peers::from_iter([(codec.own(), address.clone())]);
+        Port {
+            socket,
+            shared,
+            codec,
+            mtu,
+            address,
+            is_lossy: AtomicBool::new(false),
+            book: Mutex::new(AddressBook { announced, ..AddressBook::default() }),
+            known: KnownPeers::default(),
+            contacts: Contacts::default(),
+            routes: RwLock::default(),
+            delayed: Mutex::default(),
+            delayed_changed: Condvar::new(),
+        }
+    }
+
+    /// Changes the address book, and uses the addresses that it then prefers.
+    pub fn update_addresses(self: &Arc<Port>, change: impl FnOnce(&mut AddressBook)) {
+        let mut book = self.book.lock();
+        change(&mut book);
+        self.learn(&book.current());
+    }
+
+    /// Returns the addresses that this server and the others have announced.
+    pub fn announced(&self) -> Peers {
+        self.book.lock().announced.clone()
     }
 
     /// Adds or replaces the addresses of other servers, and greets each server whose address is new. A server
     /// with a host name is greeted when the name resolves.
-    pub fn learn(self: &Arc<Port>, peers: &Peers) {
+    fn learn(self: &Arc<Port>, peers: &Peers) {
         let mut known = self.known.write();
         let is_new = |server| known.get(server).map(|old| old.peer) != peers.get(server).map(|new| new.peer);
         let new: Vec<_> =
@@ -119,22 +153,38 @@ impl Port {
     }
 
     /// Sends `server` a datagram without a message, to announce this server's incarnation (it grows with each start).
-    fn greet(&self, server: NodeId) {
-        self.send(server, None, &mut Vec::new());
+    pub fn greet(&self, server: NodeId) {
+        let route = self.routes.read().get(&server).copied();
+        self.send_greeting(server, None, route);
     }
 
-    /// Sends a message, or a greeting if there is none. `datagram` is a buffer that can be reused.
-    pub fn send(&self, to: NodeId, message: Option<&Message>, datagram: &mut Vec<u8>) {
-        let kind = message.map(|message| Kind::of(&message.body));
+    /// Greets `to` at `address`. The greeting is meant for this `incarnation` of it, or else for the latest known one.
+    fn send_greeting(&self, to: NodeId, incarnation: Option<u64>, address: Option<SocketAddr>) {
+        let now = self.shared.micros();
+        let claims = self.shared.amnesia().send(to, Time(now));
+        let mut header = self.shared.traffic.next(to, claims, now);
+        header.receiver_incarnation = incarnation.unwrap_or(header.receiver_incarnation);
+
+        let status = self.shared.status();
+        let announcement =
+            Announcement { address: self.address.clone(), last: LogId::new(status.last_term, status.last) };
+        if let Some(address) = address
+            && let Some(datagram) = self.codec.encode_announcement(to, header, &announcement)
+        {
+            self.send_through_link(to, address, None, &datagram);
+        }
+    }
+
+    /// Sends a message. `datagram` is a buffer that can be reused.
+    pub fn send(&self, to: NodeId, message: &Message, datagram: &mut Vec<u8>) {
         let address = self.routes.read().get(&to).copied();
         let now = self.shared.micros();
         let claims = self.shared.amnesia().send(to, Time(now));
         let header = self.shared.traffic.next(to, claims, now);
-        let encoded = self.codec.encode(to, header, message, datagram);
+        let encoded = self.codec.encode(to, header, Some(message), datagram);
         match address.filter(|_| encoded.is_some()) {
-            Some(address) => self.send_through_link(to, address, kind, datagram),
-            None if kind.is_some() => self.shared.traffic.unsent(),
-            None => {}
+            Some(address) => self.send_through_link(to, address, Some(Kind::of(&message.body)), datagram),
+            None => self.shared.traffic.unsent(),
         }
     }
 
@@ -173,7 +223,7 @@ impl Port {
     }
 
     /// Sends or delivers each datagram that was held back when it is due, until the process ends.
-    pub fn deliver_delayed(&self, core: &Inputs) {
+    pub fn deliver_delayed(self: &Arc<Port>, core: &Inputs) {
         while !self.shared.is_stopping() {
             let (mut delayed, now) = (self.delayed.lock(), self.shared.micros());
             let Some((_, datagram)) = delayed.pop(Time(now)) else {
@@ -198,7 +248,7 @@ impl Port {
     }
 
     /// Decodes a datagram from `source`. Returns the input for the core thread, if there is one now.
-    fn read(&self, bytes: &[u8], source: SocketAddr) -> Option<Input> {
+    fn read(self: &Arc<Port>, bytes: &[u8], source: SocketAddr) -> Option<Input> {
         let received = match self.codec.decode(bytes) {
             Ok(received) => received,
             Err(reason) => {
@@ -207,6 +257,12 @@ impl Port {
                 return None;
             }
         };
+        if self.shared.amnesia().is_from_stranger(&received) {
+            self.shared.traffic.dropped(Dropped::OtherCluster);
+            self.log_stranger(&received, source);
+            return None;
+        }
+
         // The sender may have joined while this server was down. Its address is in a log entry that only the leader
         // can send, and the leader may be that very server. Or its name has not resolved yet.
         if !self.has_route(received.from) {
@@ -227,37 +283,114 @@ impl Port {
     /// Returns the message of a datagram, or its proof that this server has lost data. Returns `None` for a replay, for
     /// a greeting, for a sender that may have lost data, and for a datagram to another incarnation of this server,
     /// which is answered with a greeting.
-    fn accept(&self, received: Received, bytes: usize) -> Option<Input> {
+    fn accept(self: &Arc<Port>, received: Received, bytes: usize) -> Option<Input> {
+        if !self.shared.amnesia().is_from_intact_log(&received) {
+            return self.challenge(&received);
+        }
+
         let traffic = &self.shared.traffic;
-        if !traffic.received(&received, bytes, self.shared.micros()) {
+        let now = self.shared.micros();
+        if !traffic.received(&received, bytes, now) {
             traffic.dropped(Dropped::Replayed);
             return None;
         }
-        let Received { from, incarnation, header, message } = received;
-        if header.receiver_incarnation != self.codec.incarnation() {
-            if header.receiver_incarnation > self.codec.incarnation() {
+        self.note_address(&received);
+
+        let from = received.from;
+        if received.header.receiver_incarnation != self.codec.incarnation() {
+            if received.header.receiver_incarnation > self.codec.incarnation() {
                 self.log_later_start(from);
             }
             // The first greeting of a peer cannot name the receiver's incarnation. That is not a lost message.
-            if message.is_some() {
+            if received.message.is_some() {
                 traffic.dropped(Dropped::OtherIncarnation);
             }
             self.greet(from);
             return None;
         }
-        if message.as_ref().is_some_and(|message| Kind::of(&message.body) == Kind::AppendRejected) {
+        if received.message.as_ref().is_some_and(|message| Kind::of(&message.body) == Kind::AppendRejected) {
             self.is_lossy.store(true, Ordering::Relaxed);
         }
+
         // Only now is the datagram known to be fresh. A replay from an earlier cluster must not stop this server.
-        let checked =
-            self.shared.amnesia().receive((from, incarnation), header.claims, Time(self.shared.micros()));
+        let checked = self.shared.amnesia().receive(&received, Time(now));
         match checked {
-            Ok(true) => Some(Input::Message(from, message?)),
+            Ok(true) => {
+                if let Some(announcement) = &received.announcement {
+                    self.contacts.note_greeting(from, announcement.last, now);
+                }
+                Some(Input::Message(from, received.message?))
+            }
             Ok(false) => {
                 traffic.dropped(Dropped::LostData);
                 None
             }
             Err(proof) => Some(Input::Amnesia(proof)),
+        }
+    }
+
+    /// Tells the sender of a datagram which of its writes this server knows of. It then shows that it has that write, or
+    /// exits. Returns the proof that this server has lost data itself, if the datagram has one.
+    ///
+    /// The sender may run from an old copy on an old machine, while the real server runs elsewhere. So its incarnation
+    /// and its address replace nothing.
+    fn challenge(&self, received: &Received) -> Option<Input> {
+        let now = self.shared.micros();
+        self.shared.traffic.dropped(Dropped::LostData);
+
+        let is_fresh = received.header.receiver_incarnation == self.codec.incarnation();
+        if is_fresh && let Err(proof) = self.shared.amnesia().receive(received, Time(now)) {
+            return Some(Input::Amnesia(proof));
+        }
+
+        if self.contacts.may_challenge(received.from, received.incarnation, now) {
+            let announced =
+                received.announcement.as_ref().and_then(|sender| sender.address.peer.socket_addr());
+            let address = announced.or_else(|| self.routes.read().get(&received.from).copied());
+            self.send_greeting(received.from, Some(received.incarnation), address);
+        }
+        None
+    }
+
+    /// Uses the address that a greeting announces, unless its sender has yet to join this server's cluster.
+    fn note_address(self: &Arc<Port>, received: &Received) {
+        let Some(Announcement { address, .. }) = &received.announcement else { return };
+        let from = received.from;
+        let ours = self.shared.amnesia().founding_id();
+        let is_outside = ours.is_some() && received.header.claims.founding_id != ours;
+        let is_known = self.book.lock().announced.get(from).as_ref() == Some(address);
+        if is_outside || is_known {
+            return;
+        }
+
+        let listed = self.book.lock().listed.get(from);
+        if let Some(listed) = listed.filter(|listed| listed.peer != address.peer) {
+            info!(
+                "{from} is at {}, although --initial-cluster has it at {}: update the flag",
+                address.peer, listed.peer
+            );
+        }
+        self.update_addresses(|book| book.announced.insert(from, address.clone()));
+    }
+
+    /// Logs why datagrams of a server from another cluster are ignored, at most once a minute.
+    fn log_stranger(&self, received: &Received, source: SocketAddr) {
+        let from = received.from;
+        if !self.contacts.may_report(from, self.shared.micros()) {
+            return;
+        }
+
+        if self.shared.amnesia().founding_id().is_some() {
+            warn!(
+                "ignoring {from} at {source}: it has this cluster's token and key, but belongs to another cluster. If it \
+                 is left over from an earlier cluster, stop it. If servers were started on empty disks by mistake, they \
+                 have formed a new, empty cluster: stop them, and keep the directories of the others, which have the data"
+            );
+        } else {
+            warn!(
+                "ignoring {from} at {source}: it belongs to a cluster that has run before, and --initial-cluster does \
+                 not list it. If it is left over from an earlier cluster, stop it"
+            );
         }
     }
 
@@ -290,6 +423,11 @@ impl Port {
                 "{from} uses version {} of the wire format, and this server uses version {VERSION}: they refuse each \
                  other. Run the same release on all servers",
                 bytes[4]
+            ),
+            Dropped::OtherCluster if is_explained() => warn!(
+                "ignoring a server named {from}: it has another --initial-cluster-token. If it is left over from an \
+                 earlier cluster, stop it. After a restore, check that all servers were restored from the same file, \
+                 with the same --initial-cluster"
             ),
             Dropped::WrongSeal if is_explained() => warn!(
                 "dropped a datagram from {from}: it is not sealed with the cluster's key. It is forged, or {from} \

@@ -102,10 +102,6 @@ pub struct Flags {
     /// Start even if --initial-cluster differs from the first start. Unsafe: two leaders may be elected in one term
     #[arg(long)]
     pub unsafe_initial_cluster: bool,
-    /// Accept other servers even if they have lost data. For one start of all servers, after a majority was restored
-    /// from backups. Unsafe: acknowledged writes may be lost
-    #[arg(long)]
-    pub unsafe_forget_peers: bool,
 }
 
 /// Flags that set how the protocol works. Simulated servers have them, too.
@@ -180,7 +176,7 @@ impl Flags {
         let key_file = self.cluster_key_file.clone().or_else(|| Key::default_file(cluster));
         let no_home = "there is no home directory for the cluster's key file: set --cluster-key-file";
         Ok(Options {
-            cluster,
+            token: self.initial_cluster_token.clone(),
             config,
             peers: self.initial_cluster.clone(),
             address: self.advertised()?,
@@ -195,7 +191,6 @@ impl Flags {
             chaos: self.chaos,
             record: self.record.clone(),
             allow_other_members: self.unsafe_initial_cluster,
-            forget_peers: self.unsafe_forget_peers,
         })
     }
 

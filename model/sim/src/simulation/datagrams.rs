@@ -57,7 +57,7 @@ impl Simulation {
         }
         if self.physics.buggify.draw(ENCODED_MESSAGE, self.now, &mut self.rng).is_some() {
             assert_survives_encoding(
-                &Received { from, incarnation, header, message: Some(message.clone()) },
+                &Received { from, incarnation, header, message: Some(message.clone()), announcement: None },
                 to,
             );
         }
@@ -70,7 +70,13 @@ impl Simulation {
             server.traffic.sent(Some(Kind::of(&message.body)), bytes);
             let wire = self.wires.entry((from, to)).or_default();
             let Some(at) = wire.carry(bytes as u64, self.now, &self.physics, &mut self.rng) else { continue };
-            let received = Box::new(Received { from, incarnation, header, message: Some(message.clone()) });
+            let received = Box::new(Received {
+                from,
+                incarnation,
+                header,
+                message: Some(message.clone()),
+                announcement: None,
+            });
             let at = at.after(Span(micros(delay)));
             if let Some(late) = self.physics.buggify.draw(LATE_DUPLICATE, self.now, &mut self.rng) {
                 self.queue.push(at.after(late), Scheduled::Datagram { to, received: received.clone() });
@@ -89,7 +95,13 @@ impl Simulation {
             Delivery::Immediate => 0,
             Delivery::Delayed(delays) => delays.into_iter().map(micros).min().unwrap_or(0),
         };
-        let received = Box::new(Received { from, incarnation: server.incarnations, header, message: None });
+        let received = Box::new(Received {
+            from,
+            incarnation: server.incarnations,
+            header,
+            message: None,
+            announcement: None,
+        });
         let at = self.now.after(self.physics.link.min).after(Span(delay));
         self.queue.push(at, Scheduled::Datagram { to, received });
     }

@@ -1,0 +1,398 @@
+//! Recovery on real processes. Every command that a program prints is run as printed, and the data is compared afterwards.
+
+use std::collections::BTreeMap;
+use std::fs;
+
+use serde_json::json;
+
+use crate::operator::{Machine, Shell, ask_leader, commands_in, fill, initial_cluster, machines, wait_for};
+use crate::support::all_output;
+
+const TIMEOUTS: &str = "--heartbeat-interval 30ms --election-timeout 300ms";
+
+/// Servers n1, n2 and so on, as an operator has set them up.
+struct Cluster {
+    machines: Vec<Machine>,
+    /// Number of servers in `--initial-cluster`. The others join.
+    initial: usize,
+    /// Directory that contains the data directories.
+    dir: &'static str,
+    /// True if the logs are in directories of their own.
+    has_wal_dirs: bool,
+}
+
+impl Cluster {
+    fn of(count: usize) -> Cluster {
+        Cluster { machines: machines(count), initial: count, dir: "data", has_wal_dirs: false }
+    }
+
+    /// Returns the command line of the server with this number, from 1.
+    fn command(&self, number: usize) -> String {
+        let Machine { peer, http } = self.machines[number - 1];
+        let members = initial_cluster(&self.machines[..self.initial]);
+        let state = if number > self.initial { "existing" } else { "new" };
+        let dir = self.dir;
+        let wal_dir =
+            if self.has_wal_dirs { format!("--wal-dir wal-{dir}/n{number}") } else { String::new() };
+        format!(
+            "raftlab-server --name n{number} --data-dir {dir}/n{number} {wal_dir} --listen-peer 127.0.0.1:{peer} \
+             --listen-http=127.0.0.1:{http} --initial-cluster {members} --initial-cluster-state {state} {TIMEOUTS}"
+        )
+    }
+
+    /// Returns the name of a server's job and log.
+    fn job(&self, number: usize) -> String {
+        format!("{}-n{number}", self.dir)
+    }
+
+    fn start(&self, shell: &mut Shell, numbers: &[usize]) {
+        for number in numbers {
+            shell.start(&self.job(*number), &self.command(*number));
+        }
+    }
+
+    fn client(&self, arguments: &str) -> String {
+        let endpoint = |machine: &Machine| format!("127.0.0.1:{}", machine.http);
+        let endpoints: Vec<_> = self.machines.iter().map(endpoint).collect();
+        format!("raftlab client --timeout 30s --endpoints {} {arguments}", endpoints.join(","))
+    }
+
+    fn add(&self, shell: &mut Shell, number: usize) {
+        self.start(shell, &[number]);
+        shell.run(
+            &self
+                .client(&format!("member add n{number} --peer 127.0.0.1:{}", self.machines[number - 1].peer)),
+        );
+    }
+
+    /// Writes 50 keys, and waits until these servers have them.
+    fn fill(&self, value: &str, numbers: &[usize]) -> BTreeMap<String, String> {
+        let data = fill(&self.machines, 50, value);
+        for number in numbers {
+            self.machines[number - 1].expect_data(&data);
+        }
+        data
+    }
+
+    fn expect_data(&self, data: &BTreeMap<String, String>) {
+        for machine in &self.machines {
+            machine.expect_data(data);
+        }
+    }
+
+    /// Lets a server lead. It then hears of every write that the others acknowledge.
+    fn make_leader(&self, shell: &Shell, number: usize) {
+        let transfer = self.client(&format!("move-leader n{number}"));
+        wait_for("a transfer", || shell.try_run(&transfer).status.success().then_some(()));
+    }
+}
+
+/// Follows the steps that a survivor logs after the majority is lost.
+fn recover_as_logged(shell: &mut Shell, survivor: &str) {
+    shell.expect_log(survivor, "4. Start each server with the command");
+    let steps = shell.expect_log(survivor, "1. Stop all servers");
+    shell.kill_all();
+
+    let commands = commands_in(&steps);
+    shell.run(&commands[0]);
+    let starts: Vec<String> = commands[1..].iter().map(|restore| shell.run(restore)).collect();
+    for (at, start) in starts.iter().enumerate() {
+        shell.start(&format!("restored-{at}"), start);
+    }
+}
+
+#[test]
+fn a_lost_majority_is_recovered_from_the_survivor() {
+    let mut shell = Shell::new("majority");
+    let cluster = Cluster { has_wal_dirs: true, ..Cluster::of(3) };
+    cluster.start(&mut shell, &[1, 2, 3]);
+    cluster.fill("old", &[1, 2, 3]);
+    cluster.make_leader(&shell, 3);
+    let data = cluster.fill("acknowledged", &[1, 2, 3]);
+    shell.kill_all();
+    shell.run("rm -r data/n1 data/n2 wal-data/n1 wal-data/n2");
+
+    cluster.start(&mut shell, &[3]);
+    wait_for("n3", || cluster.machines[2].status());
+    cluster.start(&mut shell, &[1, 2]);
+    let refusal = shell.expect_refusal("data-n1");
+    shell.expect_refusal("data-n2");
+    assert!(!shell.try_run(&commands_in(&refusal)[0]).status.success(), "step 1 fails without a majority");
+
+    recover_as_logged(&mut shell, "data-n3");
+    cluster.expect_data(&data);
+    cluster.fill("after the recovery", &[1, 2, 3]);
+}
+
+#[test]
+fn empty_servers_that_start_first_do_not_touch_the_survivor() {
+    let mut shell = Shell::new("survivor-last");
+    let cluster = Cluster::of(3);
+    cluster.start(&mut shell, &[1, 2, 3]);
+    let data = cluster.fill("acknowledged", &[1, 2, 3]);
+    shell.kill_all();
+    shell.run("rm -r data/n1 data/n2");
+
+    cluster.start(&mut shell, &[1, 2]);
+    let other_data = cluster.fill("of the empty servers", &[1, 2]);
+    cluster.start(&mut shell, &[3]);
+    shell.expect_log("data-n1", "they have formed a new, empty cluster");
+    shell.expect_log("data-n3", "no majority");
+    cluster.machines[0].expect_data(&other_data);
+
+    recover_as_logged(&mut shell, "data-n3");
+    cluster.expect_data(&data);
+}
+
+#[test]
+fn a_survivor_that_lags_points_to_the_one_with_the_latest_data() {
+    let mut shell = Shell::new("two-survivors");
+    let cluster = Cluster::of(5);
+    cluster.start(&mut shell, &[1, 2, 3, 4, 5]);
+    cluster.fill("old", &[1, 2, 3, 4, 5]);
+    shell.kill("data-n1");
+    let data = cluster.fill("acknowledged", &[2]);
+    shell.kill_all();
+
+    cluster.start(&mut shell, &[1, 2]);
+    let advice = shell.expect_log("data-n1", "follow the steps in the log of n2");
+    assert!(commands_in(&advice).is_empty(), "{advice}");
+    recover_as_logged(&mut shell, "data-n2");
+    cluster.expect_data(&data);
+}
+
+#[test]
+fn a_server_that_has_lost_its_data_is_replaced() {
+    let losses = [
+        ("wiped", "rm -r data/n2"),
+        ("log-gone", "rm -r data/n2/log"),
+        ("truncated", "for file in data/n2/log/log-*; do : > $file; done"),
+    ];
+    for (name, loss) in losses {
+        let mut shell = Shell::new(name);
+        let cluster = Cluster::of(3);
+        cluster.start(&mut shell, &[1, 2, 3]);
+        let data = cluster.fill("acknowledged", &[1, 2, 3]);
+        let saved_addresses =
+            || fs::read_to_string(shell.dir.join("data/n2/addresses.json")).unwrap_or_default();
+        let knows = |machine: &Machine| saved_addresses().contains(&machine.http.to_string());
+        wait_for("n2 to save the addresses", || cluster.machines.iter().all(knows).then_some(()));
+        shell.kill("data-n2");
+        shell.run(loss);
+
+        cluster.start(&mut shell, &[2]);
+        let refusal = shell.expect_refusal("data-n2");
+        shell.paste("replacement", &commands_in(&refusal));
+        cluster.expect_data(&data);
+
+        // The replacement votes: the cluster survives the next failure.
+        shell.kill("data-n1");
+        cluster.fill("later", &[2, 3]);
+    }
+}
+
+#[test]
+fn a_refused_server_stays_refused_while_its_witness_is_down() {
+    let mut shell = Shell::new("refused");
+    let cluster = Cluster::of(3);
+    cluster.start(&mut shell, &[1, 2, 3]);
+    cluster.fill("old", &[1, 2, 3]);
+    cluster.make_leader(&shell, 1);
+    shell.kill("data-n3");
+    shell.kill("data-n2");
+    shell.run("cp -r data/n2 old-copy");
+    cluster.start(&mut shell, &[2]);
+    let data = cluster.fill("acknowledged", &[1, 2]);
+
+    shell.kill("data-n2");
+    shell.run("rm -r data/n2 && mv old-copy data/n2");
+    cluster.start(&mut shell, &[2]);
+    shell.expect_refusal("data-n2");
+
+    // n3 has heard of none of the lost writes, and would vote for n2.
+    shell.kill("data-n1");
+    cluster.start(&mut shell, &[2, 3]);
+    let refusal = shell.expect_refusal("data-n2");
+    assert_eq!(shell.try_run("raftlab client wal verify data/n2").status.code(), Some(65));
+
+    cluster.start(&mut shell, &[1]);
+    cluster.machines[2].expect_data(&data);
+    shell.paste("replacement", &commands_in(&refusal));
+    cluster.expect_data(&data);
+}
+
+#[test]
+fn machines_of_an_earlier_cluster_do_not_disturb_a_new_one() {
+    let mut shell = Shell::new("strangers");
+    let old = Cluster { initial: 3, dir: "old", ..Cluster::of(5) };
+    old.start(&mut shell, &[1, 2, 3]);
+    old.add(&mut shell, 4);
+    old.add(&mut shell, 5);
+    old.fill("old", &[1, 2, 3, 4, 5]);
+    let old_id = old.machines[0].status().unwrap()["founding_id"].clone();
+    shell.kill_all();
+
+    // The new cluster has the same flags and the same key. One old machine runs before its first start.
+    let new = Cluster { machines: old.machines[..3].to_vec(), initial: 3, dir: "new", has_wal_dirs: false };
+    old.start(&mut shell, &[5]);
+    wait_for("the old n5", || old.machines[4].status());
+    new.start(&mut shell, &[1, 2]);
+    new.fill("new", &[1, 2]);
+    assert_ne!(new.machines[0].status().unwrap()["founding_id"], old_id);
+
+    // Two more boot, with the names and addresses of members that have yet to start.
+    shell.run(&new.client(&format!("member add n4 --learner --peer 127.0.0.1:{}", old.machines[3].peer)));
+    old.start(&mut shell, &[3, 4]);
+    for stranger in ["n3", "n4", "n5"] {
+        shell.expect_log("new-n1", &format!("ignoring {stranger}"));
+    }
+    assert!(["old-n3", "old-n4", "old-n5"].iter().all(|name| shell.is_running(name)));
+    shell.kill("old-n3");
+    new.start(&mut shell, &[3]);
+    new.fill("still healthy", &[1, 2, 3]);
+}
+
+#[test]
+fn a_restored_server_starts_with_the_backup_or_not_at_all() {
+    let mut shell = Shell::new("restore-flags");
+    let cluster = Cluster { has_wal_dirs: true, ..Cluster::of(1) };
+    cluster.start(&mut shell, &[1]);
+    let data = cluster.fill("saved", &[1]);
+    shell.run(&cluster.client("snapshot save backup"));
+    cluster.fill("later", &[1]);
+    shell.kill_all();
+
+    let Machine { peer, http } = cluster.machines[0];
+    let restore = format!(
+        "raftlab client snapshot restore backup --name n1 --initial-cluster n1=127.0.0.1:{peer}@127.0.0.1:{http}"
+    );
+    let start = shell.run(&format!("{restore} --data-dir restored -- {TIMEOUTS}"));
+    let start_with_wal_dir =
+        shell.run(&format!("{restore} --data-dir restored-2 --wal-dir wal-2 -- {TIMEOUTS}"));
+    let (start, start_with_wal_dir) = (start.trim(), start_with_wal_dir.trim());
+    let mistakes = [
+        (format!("{start} --wal-dir empty"), "Remove --wal-dir"),
+        (format!("{start} --wal-dir wal-data/n1"), "Remove --wal-dir"),
+        (format!("{start} --data-dir mistyped"), "does not contain that backup"),
+        (format!("{start_with_wal_dir} --wal-dir unmounted"), "does not contain that backup"),
+        (format!("{} --data-dir restored-2", cluster.command(1)), "add this flag: --initial-cluster-token"),
+    ];
+    for (mistake, advice) in mistakes {
+        shell.start("mistake", &mistake);
+        let refusal = shell.expect_refusal("mistake");
+        assert!(refusal.contains(advice), "{mistake}\n{refusal}");
+    }
+
+    for start in [start, start_with_wal_dir] {
+        shell.start("restored", start);
+        cluster.expect_data(&data);
+        shell.kill_all();
+    }
+}
+
+#[test]
+fn a_restored_cluster_gives_out_no_session_id_of_an_earlier_one() {
+    let mut shell = Shell::new("sessions");
+    let cluster = Cluster::of(1);
+    let open = || ask_leader(&cluster.machines, &json!({"op": "open"})).1["session"].as_u64().unwrap();
+    let put = |id: u64, value: &str| {
+        let session = json!({"id": id, "sequence": 1, "unanswered": 1});
+        ask_leader(&cluster.machines, &json!({"op": "put", "key": "x", "value": value, "session": session})).0
+    };
+    cluster.start(&mut shell, &[1]);
+    let mut earlier_sessions = vec![open()];
+    shell.run(&cluster.client("snapshot save backup"));
+    earlier_sessions.extend((0..10).map(|_| open()));
+
+    // The second restore of the same backup must not repeat the first one either.
+    let Machine { peer, http } = cluster.machines[0];
+    for dir in ["first", "second"] {
+        shell.kill_all();
+        let start = shell.run(&format!(
+            "raftlab client snapshot restore backup --name n1 --data-dir {dir} \
+             --initial-cluster n1=127.0.0.1:{peer}@127.0.0.1:{http} -- {TIMEOUTS}"
+        ));
+        shell.start(dir, &start);
+        let sessions: Vec<u64> = (0..10).map(|_| open()).collect();
+        assert!(sessions.iter().all(|session| put(*session, "of a new client") == 200));
+        assert!(
+            earlier_sessions.iter().all(|session| put(*session, "of an old client") == 410),
+            "they have expired"
+        );
+        earlier_sessions.extend(sessions);
+    }
+}
+
+#[test]
+fn a_whole_cluster_moves_to_other_addresses() {
+    let mut shell = Shell::new("move");
+    let before = Cluster { initial: 3, ..Cluster::of(5) };
+    before.start(&mut shell, &[1, 2, 3]);
+    before.add(&mut shell, 4);
+    before.add(&mut shell, 5);
+    // A leader puts its address into the log.
+    for number in 1..=3 {
+        before.make_leader(&shell, number);
+    }
+    let data = before.fill("before", &[1, 2, 3, 4, 5]);
+    shell.kill_all();
+
+    let after = Cluster { machines: machines(5), ..before };
+    after.start(&mut shell, &[1, 2, 3, 4, 5]);
+    after.expect_data(&data);
+    after.fill("after", &[1, 2, 3, 4, 5]);
+
+    // No flag tells n4 and n5 of each other, and they are needed for a majority now.
+    shell.kill("data-n1");
+    shell.kill("data-n2");
+    after.make_leader(&shell, 4);
+    after.fill("led by n4", &[3, 4, 5]);
+}
+
+#[test]
+fn one_server_moves_and_its_old_machine_boots_again() {
+    let mut shell = Shell::new("move-one");
+    let before = Cluster::of(3);
+    before.start(&mut shell, &[1, 2, 3]);
+    before.fill("before", &[1, 2, 3]);
+    shell.kill("data-n2");
+    shell.run("mkdir moved && cp -r data/n2 moved/n2");
+
+    let machines = vec![before.machines[0], machines(1)[0], before.machines[2]];
+    let after = Cluster { machines, dir: "moved", ..Cluster::of(3) };
+    after.start(&mut shell, &[2]);
+    shell.kill("data-n3");
+    after.fill("after", &[1, 2]);
+
+    before.start(&mut shell, &[2]);
+    shell.expect_refusal("data-n2");
+    after.fill("n2 still counts", &[1, 2]);
+}
+
+#[test]
+fn a_promotion_that_timed_out_is_finished_as_printed() {
+    let mut shell = Shell::new("promote");
+    let cluster = Cluster { initial: 1, ..Cluster::of(2) };
+    cluster.start(&mut shell, &[1]);
+    let data = cluster.fill("acknowledged", &[1]);
+    let add = format!("member add n2 --wait 200ms --peer 127.0.0.1:{}", cluster.machines[1].peer);
+    let failure = all_output(&shell.try_run(&cluster.client(&add)));
+
+    cluster.start(&mut shell, &[2]);
+    cluster.expect_data(&data);
+    let members = shell.run(failure.rsplit('`').nth(1).unwrap());
+    assert_eq!(members.matches("voter").count(), 2, "{members}");
+}
+
+#[test]
+fn a_missing_key_is_created_as_printed() {
+    let mut shell = Shell::new("key");
+    let cluster = Cluster::of(1);
+    let on_all_interfaces =
+        format!("{} --listen-peer 0.0.0.0:{}", cluster.command(1), cluster.machines[0].peer);
+    let failure = all_output(&shell.try_run(&on_all_interfaces));
+
+    shell.run(failure.split('`').nth(1).unwrap());
+    shell.start("n1", &on_all_interfaces);
+    cluster.fill("with the key", &[1]);
+}

@@ -1,0 +1,69 @@
+//! What the transport remembers of other servers, besides their addresses. Times are microseconds since the start.
+
+use std::collections::BTreeMap;
+
+use parking_lot::Mutex;
+use raftlab_core::{LogId, NodeId};
+
+/// Minimum time between two challenges of one process. Two servers that doubt each other would never stop otherwise.
+const CHALLENGE_INTERVAL_US: u64 = 20_000;
+
+/// Minimum time between two log lines about one stranger.
+const REPORT_INTERVAL_US: u64 = 60_000_000;
+
+/// Latest contacts with other servers.
+#[derive(Debug, Default)]
+pub struct Contacts(Mutex<BTreeMap<NodeId, Contact>>);
+
+#[derive(Debug, Default)]
+struct Contact {
+    /// Time of the last greeting that was accepted, and the last entry that it announced.
+    greeting: Option<(u64, LogId)>,
+    /// Time of the last challenge, and the incarnation that it was for.
+    challenge: Option<(u64, u64)>,
+    /// Time at which a stranger of this name was last logged.
+    reported_at: Option<u64>,
+}
+
+impl Contacts {
+    /// Notes a greeting from a server of this cluster, whose log ends at `last`.
+    pub fn note_greeting(&self, server: NodeId, last: LogId, now: u64) {
+        self.0.lock().entry(server).or_default().greeting = Some((now, last));
+    }
+
+    /// Returns the servers that have greeted this one at `since` or later, each with its last entry.
+    pub fn greetings_since(&self, since: u64) -> BTreeMap<NodeId, LogId> {
+        let mut greetings = BTreeMap::new();
+        for (server, contact) in self.0.lock().iter() {
+            if let Some((at, last)) = contact.greeting
+                && at >= since
+            {
+                greetings.insert(*server, last);
+            }
+        }
+        greetings
+    }
+
+    /// Returns whether to challenge this incarnation of a server now, and notes it if so.
+    pub fn may_challenge(&self, server: NodeId, incarnation: u64, now: u64) -> bool {
+        let mut contacts = self.0.lock();
+        let challenge = &mut contacts.entry(server).or_default().challenge;
+        let is_due = challenge
+            .is_none_or(|(at, challenged)| challenged < incarnation || at + CHALLENGE_INTERVAL_US <= now);
+        if is_due {
+            *challenge = Some((now, incarnation));
+        }
+        is_due
+    }
+
+    /// Returns whether to log a stranger of this name now, and notes it if so.
+    pub fn may_report(&self, server: NodeId, now: u64) -> bool {
+        let mut contacts = self.0.lock();
+        let reported_at = &mut contacts.entry(server).or_default().reported_at;
+        let is_due = reported_at.is_none_or(|at| at + REPORT_INTERVAL_US <= now);
+        if is_due {
+            *reported_at = Some(now);
+        }
+        is_due
+    }
+}

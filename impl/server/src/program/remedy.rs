@@ -1,0 +1,312 @@
+//! Commands that an operator can paste after a loss of data. They are made from this server's own command line.
+//!
+//! None of them removes or changes a directory that exists, so a remedy that was not needed destroys nothing.
+
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::fmt::Write;
+use std::fs;
+use std::net::SocketAddr;
+use std::path::{self, Path, PathBuf};
+
+use raftlab_core::NodeId;
+use raftlab_node::peers::{Address, Peers};
+use raftlab_units::Failure;
+use raftlab_units::shell::ShellCommand;
+
+use crate::process::Options;
+
+/// Name of the file in the data directory that lists the last known addresses. Only the remedies read it.
+const ADDRESSES_FILE: &str = "addresses.json";
+
+/// Difference between the name of a lost server and that of its replacement: n2 becomes n102. The lost server cannot know
+/// which names are free, and two lost servers must not choose the same one.
+const NAME_STEP: u64 = 100;
+
+/// Flags with a value that the remedies set themselves, or that must not carry over to another server.
+const REPLACED_FLAGS: [&str; 12] = [
+    "--name",
+    "--data-dir",
+    "--wal-dir",
+    "--listen-peer",
+    "--advertise-peer",
+    "--listen-http",
+    "--advertise-http",
+    "--initial-cluster",
+    "--initial-cluster-state",
+    "--initial-cluster-token",
+    "--cluster-key-file",
+    "--record",
+];
+
+/// Flags without a value that must not carry over.
+const DROPPED_SWITCHES: [&str; 2] = ["--until-stdin-closes", "--unsafe-initial-cluster"];
+
+/// A cluster of which this server hears no majority.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LostMajority {
+    /// All voters.
+    pub voters: Vec<NodeId>,
+    /// Voters that this server does not hear.
+    pub silent: Vec<NodeId>,
+    /// Server with the most up-to-date log, among this one and those that it hears.
+    pub best: NodeId,
+}
+
+/// What the remedies need to know of this server. All paths are absolute.
+#[derive(Clone, Debug)]
+pub struct Remedies {
+    server: NodeId,
+    token: String,
+    address: Address,
+    listen_peer: SocketAddr,
+    listen_http: Option<SocketAddr>,
+    listed: Peers,
+    data_dir: PathBuf,
+    wal_dir: Option<PathBuf>,
+    key_file: PathBuf,
+    /// Words of the command line that apply to any server, such as the timeouts.
+    common_flags: Vec<String>,
+}
+
+impl Remedies {
+    /// Returns the remedies of a server that was started with these arguments. The first one is the program's name.
+    pub fn new(arguments: &[OsString], options: &Options) -> Remedies {
+        Remedies {
+            server: options.config.id(),
+            token: options.token.clone(),
+            address: options.address.clone(),
+            listen_peer: options.listen_peer,
+            listen_http: options.listen_http,
+            listed: options.peers.clone(),
+            data_dir: absolute(&options.data_dir),
+            wal_dir: options.wal_dir.as_deref().map(absolute),
+            key_file: absolute(&options.key_file),
+            common_flags: common_flags(arguments),
+        }
+    }
+
+    /// Saves addresses for a later start that fails before it hears from anyone. Without them, its remedy is less complete.
+    pub fn save_addresses(&self, addresses: &Peers) {
+        let json = serde_json::to_string(&self.with_saved(addresses)).unwrap_or_default();
+        let _ = fs::write(self.data_dir.join(ADDRESSES_FILE), json);
+    }
+
+    /// Returns `addresses`, and what the flags and earlier starts know besides.
+    fn with_saved(&self, addresses: &Peers) -> Peers {
+        let saved = fs::read_to_string(self.data_dir.join(ADDRESSES_FILE)).unwrap_or_default();
+        let mut all: Peers = serde_json::from_str(&saved).unwrap_or_default();
+        all.extend(&self.listed);
+        all.extend(addresses);
+        all
+    }
+
+    /// Returns the other servers that this one knows, one for each peer address.
+    fn others(&self, addresses: &Peers) -> Peers {
+        // A replacement takes over the address of a lost server, whose name is lower.
+        let mut by_address = BTreeMap::new();
+        for (server, address) in self.with_saved(addresses).iter() {
+            if server != self.server && address.peer != self.address.peer {
+                by_address.insert(address.peer.clone(), (server, address));
+            }
+        }
+        by_address.into_values().collect()
+    }
+
+    /// Appends to `failure` the steps that replace this server by an empty one under a new name.
+    pub fn add_replacement(&self, mut failure: Failure, addresses: &Peers) -> Failure {
+        self.save_addresses(addresses);
+        let old = self.server;
+        let new = NodeId(old.0.saturating_add(NAME_STEP));
+        let others = self.others(addresses);
+        if others.names().next().is_none() {
+            failure.message +=
+                "\n\nIf its data is lost: this server knows no other. Restore the cluster from a backup.";
+            return failure;
+        }
+
+        let endpoints: Vec<String> =
+            others.iter().filter_map(|(_, address)| Some(address.http?.to_string())).collect();
+        let mut remove = ShellCommand::new("raftlab client member remove").word(old);
+        let mut add =
+            ShellCommand::new("raftlab client member add").word(new).flag("--peer", &self.address.peer);
+        if let Some(http) = &self.address.http {
+            add = add.flag("--http", http);
+        }
+        let mut place = "";
+        if endpoints.is_empty() {
+            place = "\nThis server knows no client address of the others. Run steps 1 and 3 on the\n\
+                     leader's machine, with RAFTLAB_ENDPOINTS set to its --listen-http.\n";
+        } else {
+            remove = remove.flag("--endpoints", endpoints.join(","));
+            add = add.flag("--endpoints", endpoints.join(","));
+        }
+
+        let _ = write!(
+            failure.message,
+            "\n\nIf its data is lost and the cluster still runs, replace {old} by a new server:\n{place}\
+             1. Remove it.\n{}\n\
+             2. Start {new}. From now on, this command replaces that of {old}.\n{} &\n\
+             3. Add it.\n{}\n\n\
+             Step 1 needs a majority. If it fails, go no further: first start the servers\n\
+             that are only down. If a majority has lost its data, start a server that still\n\
+             has its own. After a few seconds, it logs the steps that recover the cluster.",
+            remove.indented(),
+            self.start_of_replacement(new, &others).indented(),
+            add.indented(),
+        );
+        failure
+    }
+
+    /// Returns the command that starts an empty server named `new` in place of this one.
+    fn start_of_replacement(&self, new: NodeId, others: &Peers) -> ShellCommand {
+        let command = ShellCommand::new("raftlab-server").flag("--name", new);
+        let command = self.with_new_directories(command, &new.to_string());
+        let peer_addresses: Peers =
+            others.iter().map(|(server, address)| (server, Address { http: None, ..address })).collect();
+
+        self.with_own_addresses(command)
+            .flag("--initial-cluster", peer_addresses)
+            .flag("--initial-cluster-state", "existing")
+            .flag("--initial-cluster-token", &self.token)
+            .path("--cluster-key-file", &self.key_file)
+            .words(&self.common_flags)
+    }
+
+    /// Returns a warning about a lost majority, with the steps that continue as a new cluster from this server's log.
+    pub fn recovery(&self, lost: &LostMajority, addresses: &Peers) -> String {
+        let silent: Vec<String> = lost.silent.iter().map(NodeId::to_string).collect();
+        let problem = format!(
+            "no majority: {} hears nothing from {}.\n\
+             If they are only down or cut off, bring them back, and nothing is lost.\n\
+             If they have moved, put their new addresses into --initial-cluster.\n",
+            self.server,
+            silent.join(", ")
+        );
+        if lost.best != self.server {
+            return format!(
+                "{problem}If their data is gone for good, follow the steps in the log of {}.",
+                lost.best
+            );
+        }
+
+        let addresses = self.with_saved(addresses);
+        let peer_address = |voter: &NodeId| Some((*voter, Address { http: None, ..addresses.get(*voter)? }));
+        let members: Peers = lost.voters.iter().filter_map(peer_address).collect();
+        let file = unused_beside(&self.data_dir, &format!("{}-backup", self.server));
+        let save = ShellCommand::new("raftlab client snapshot save")
+            .word(file.display())
+            .path("--data-dir", self.wal_dir.as_ref().unwrap_or(&self.data_dir));
+        let restores: Vec<String> = members
+            .names()
+            .map(|member| self.restore(&file, member, &members, &addresses).indented())
+            .collect();
+
+        format!(
+            "{problem}Only if their data is gone for good, continue as a new cluster. It will lack\n\
+             the writes that never reached {}.\n\
+             1. Stop all servers.\n\
+             2. Save a backup from this server's log, and copy it to every machine.\n{}\n\
+             3. Restore it for each server, on that server's machine.\n{}\n\
+             4. Start each server with the command that its restore has printed.",
+            self.server,
+            save.indented(),
+            restores.join("\n"),
+        )
+    }
+
+    /// Returns the command that restores `file` for one of `members`. Other machines are taken to be laid out like this one.
+    fn restore(&self, file: &Path, member: NodeId, members: &Peers, addresses: &Peers) -> ShellCommand {
+        let command =
+            ShellCommand::new("raftlab client snapshot restore").word(file.display()).flag("--name", member);
+        let command = self.with_new_directories(command, &format!("{member}-restored"));
+        let mut command = command.flag("--initial-cluster", members).word("--");
+
+        if member == self.server {
+            command = self.with_own_addresses(command);
+        } else if let Some(address) = addresses.get(member) {
+            if self.listen_peer.ip().is_unspecified() {
+                command = command
+                    .flag("--listen-peer", SocketAddr::new(self.listen_peer.ip(), address.peer.port()));
+            }
+            command = self.with_client_address_like_ours(command, &address);
+        }
+        command.path("--cluster-key-file", &self.key_file).words(&self.common_flags)
+    }
+
+    /// Appends the flags for the client address of another server, which listens in the same way as this one.
+    fn with_client_address_like_ours(&self, command: ShellCommand, theirs: &Address) -> ShellCommand {
+        let Some(ours) = self.listen_http else { return command };
+        let is_behind_proxy =
+            self.address.http.as_ref().is_some_and(|advertised| advertised.port() != ours.port());
+        match &theirs.http {
+            // A loopback address is not advertised to other machines.
+            None if !theirs.peer.is_loopback() && ours.ip().is_loopback() => {
+                command.flag("--listen-http", ours)
+            }
+            None => command,
+            Some(http) if is_behind_proxy => {
+                command.flag("--listen-http", ours).flag("--advertise-http", http)
+            }
+            Some(http) => {
+                let on_our_interface = SocketAddr::new(ours.ip(), http.port());
+                let own_ip = http.socket_addr().filter(|_| !ours.ip().is_unspecified());
+                command.flag("--listen-http", own_ip.unwrap_or(on_our_interface))
+            }
+        }
+    }
+
+    /// Appends the flags for directories that do not exist yet, beside this server's own.
+    fn with_new_directories(&self, command: ShellCommand, name: &str) -> ShellCommand {
+        let command = command.path("--data-dir", &unused_beside(&self.data_dir, name));
+        match &self.wal_dir {
+            Some(wal_dir) => command.path("--wal-dir", &unused_beside(wal_dir, &format!("{name}-wal"))),
+            None => command,
+        }
+    }
+
+    /// Appends the flags for this server's addresses.
+    fn with_own_addresses(&self, command: ShellCommand) -> ShellCommand {
+        let mut command = command.flag("--listen-peer", self.listen_peer);
+        if self.address.peer.socket_addr() != Some(self.listen_peer) {
+            command = command.flag("--advertise-peer", &self.address.peer);
+        }
+        if let Some(listen_http) = self.listen_http {
+            command = command.flag("--listen-http", listen_http);
+        }
+        match &self.address.http {
+            Some(http) if http.socket_addr() != self.listen_http => command.flag("--advertise-http", http),
+            _ => command,
+        }
+    }
+}
+
+fn absolute(path: &Path) -> PathBuf {
+    path::absolute(path).unwrap_or_else(|_| path.to_path_buf())
+}
+
+/// Returns a path beside `dir` that does not exist: `name`, or else `name-2`, `name-3` and so on.
+fn unused_beside(dir: &Path, name: &str) -> PathBuf {
+    let mut path = dir.with_file_name(name);
+    let mut number = 1;
+    while path.exists() {
+        number += 1;
+        path = dir.with_file_name(format!("{name}-{number}"));
+    }
+    path
+}
+
+/// Returns the arguments without the program's name, and without the flags that belong to this server alone.
+fn common_flags(arguments: &[OsString]) -> Vec<String> {
+    let mut words = arguments.iter().skip(1).map(|word| word.to_string_lossy().into_owned());
+    let mut common = Vec::new();
+    while let Some(word) = words.next() {
+        let has_replaced_value = word.split_once('=').is_some_and(|(flag, _)| REPLACED_FLAGS.contains(&flag));
+        if REPLACED_FLAGS.contains(&word.as_str()) {
+            words.next();
+        } else if !has_replaced_value && !DROPPED_SWITCHES.contains(&word.as_str()) {
+            common.push(word);
+        }
+    }
+    common
+}

@@ -1,0 +1,79 @@
+//! A thread that prepares for the worst: it saves the other servers' addresses, and notices a lost majority.
+
+use std::thread;
+use std::time::Duration;
+
+use raftlab_core::{LogId, NodeId, Span, Standing};
+use raftlab_node::peers::Peers;
+use tracing::warn;
+
+use super::remedy::{LostMajority, Remedies};
+use crate::process::Handle;
+
+/// Time between two looks at the server.
+const INTERVAL: Duration = Duration::from_millis(100);
+
+/// Number of election timeouts without a greeting after which a member counts as silent.
+const SILENCE_TIMEOUTS: u64 = 2;
+
+/// Number of election timeouts for which the majority must then stay silent, before the recovery is logged.
+const PATIENCE_TIMEOUTS: u64 = 3;
+
+/// Starts the thread. It ends with the server.
+pub fn spawn(server: Handle, remedies: Remedies) {
+    thread::spawn(move || watch(&server, &remedies));
+}
+
+fn watch(server: &Handle, remedies: &Remedies) {
+    let patience = Duration::from_micros(server.status().timing.election().0 * PATIENCE_TIMEOUTS);
+    let mut saved = Peers::default();
+    // Counted in rounds of this loop, so that the time for which the whole process was paused does not count.
+    let mut waited = Duration::ZERO;
+    let mut reported = None;
+
+    while !server.shared().is_stopping() {
+        let addresses = server.addresses();
+        if addresses != saved {
+            remedies.save_addresses(&addresses);
+            saved = addresses;
+        }
+
+        match lost_majority(server) {
+            None => {
+                waited = Duration::ZERO;
+                reported = None;
+            }
+            Some(_) if waited < patience => waited += INTERVAL,
+            Some(lost) if reported.as_ref() != Some(&lost) => {
+                warn!("{}", remedies.recovery(&lost, &saved));
+                reported = Some(lost);
+            }
+            Some(_) => {}
+        }
+        thread::sleep(INTERVAL);
+    }
+}
+
+/// Returns the state of the cluster if it has run, and this server hears too few of its voters now.
+fn lost_majority(server: &Handle) -> Option<LostMajority> {
+    let status = server.status();
+    if server.founding_id().is_none() || status.is_removed {
+        return None;
+    }
+
+    let mut heard = server.greeted_by(Span(status.timing.election().0 * SILENCE_TIMEOUTS));
+    let own_last = LogId::new(status.last_term, status.last);
+    heard.insert(status.server, own_last);
+
+    let is_voter = |member: &NodeId| status.membership.standing(*member) == Standing::Voter;
+    let voters: Vec<NodeId> = status.membership.servers().filter(is_voter).collect();
+    let silent: Vec<NodeId> = voters.iter().copied().filter(|voter| !heard.contains_key(voter)).collect();
+    if voters.is_empty() || 2 * silent.len() < voters.len() {
+        return None;
+    }
+
+    // Of equal logs the lowest name wins, so that all survivors point to the same one.
+    let latest = heard.values().copied().max()?;
+    let (best, _) = heard.into_iter().find(|(_, last)| *last == latest)?;
+    Some(LostMajority { voters, silent, best })
+}

@@ -185,15 +185,16 @@ async fn a_retry_without_the_long_value_is_not_taken_for_a_missing_key() {
     let long = "v".repeat(60_000);
     let options = Options { timeout: Duration::from_secs(20), ..Options::default() };
     let mut client = Client::new(&cluster.http, options).unwrap();
-    let revision = client.put("k", &long).await.unwrap().revision;
-    // The client's session has the index of an earlier entry. Send the client's next two commands ahead of it.
+    client.put("k", &long).await.unwrap();
+    // The client's session was opened a few entries before this one. Send the client's next two commands ahead of it.
+    let later_session = cluster.request("/v1/kv", r#"{"op":"open"}"#)["session"].as_u64().unwrap();
     let send_ahead = |id: u64, sequence: u64| {
         let session = serde_json::json!({"id": id, "sequence": sequence, "unanswered": 1});
         let cas = serde_json::json!({"op": "cas", "key": "k", "session": session}).to_string();
         let is_settled = |answer: &crate::support::Answer| [200, 410].contains(&answer.status);
         wait_for("a response", || cluster.post(cluster.leader()?, "/v1/kv", &cas).filter(is_settled)).json()
     };
-    let id = (1..revision).rev().find(|id| send_ahead(*id, 2)["swapped"] == false).unwrap();
+    let id = (1..later_session).rev().take(100).find(|id| send_ahead(*id, 2)["swapped"] == false).unwrap();
     assert_eq!(send_ahead(id, 3)["value"], long);
     let retry = client.cas("k", None, None).await.unwrap();
     assert_eq!((retry.swapped, retry.value, retry.value_omitted, retry.repeated), (false, None, true, true));

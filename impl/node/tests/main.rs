@@ -1,5 +1,6 @@
 //! Tests of one server without threads or sockets. They form one program, because each takes minutes to link.
 
+mod amnesia;
 mod chaos;
 mod clock;
 mod fuzz;

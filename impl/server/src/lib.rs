@@ -57,9 +57,6 @@
 //! - **Binary data over HTTP.** Keys and values are text there, and bytes everywhere else.
 //! - **Repair of a lost disk.** A server that has lost data exits ([`amnesia`](raftlab_node::amnesia)), and must be
 //!   replaced under a new name.
-//! - **Moving a server to another address.** A server that is known by a host name may get another IP address: its
-//!   peers look the name up every 3 s. For another host name or port, or if it is known by its IP address, add a server
-//!   with a new name at the new address, and remove the old one.
 
 pub mod http;
 pub mod process;

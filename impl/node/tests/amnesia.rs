@@ -1,0 +1,110 @@
+//! Who may accuse a server of having lost data, and whom a new server believes.
+
+use raftlab_core::{Body, Index, LogId, Message, NodeId, Round, Span, Term, Time, Timing};
+use raftlab_node::amnesia::{AmnesiaGuard, Claims, GuardError, WriteId};
+use raftlab_node::disk::MemoryDisk;
+use raftlab_node::kv::FoundingId;
+use raftlab_node::peers::Address;
+use raftlab_node::wal::{Identity, Wal};
+use raftlab_node::wire::{Announcement, Codec, Header, Key, Received};
+
+const OURS: FoundingId = FoundingId(1);
+const THEIRS: FoundingId = FoundingId(2);
+
+const MEMBER: NodeId = NodeId(2);
+/// Initial member that was removed since.
+const REMOVED: NodeId = NodeId(3);
+const UNKNOWN: NodeId = NodeId(5);
+
+/// Write that the guard's log has never had.
+const LOST: WriteId = WriteId { incarnation: 1, number: 7 };
+
+fn start(disk: &MemoryDisk, incarnation: u64) -> (Wal<MemoryDisk>, Result<AmnesiaGuard, GuardError>) {
+    let mut wal = Wal::open(disk.clone(), Identity { cluster: 7, server: NodeId(1) }, 4096).unwrap().wal;
+    let timing = Timing::new(Span(100), Span(1000)).unwrap();
+    let guard = AmnesiaGuard::start(&mut wal, incarnation, vec![MEMBER, REMOVED], timing);
+    (wal, guard)
+}
+
+fn guard(founding_id: Option<FoundingId>) -> AmnesiaGuard {
+    let mut guard = start(&MemoryDisk::default(), 10).1.unwrap();
+    guard.greetings([MEMBER].into_iter(), Time(0));
+    if let Some(founding_id) = founding_id {
+        guard.set_founding_id(founding_id);
+    }
+    guard
+}
+
+fn greeting(from: NodeId, founding_id: Option<FoundingId>, of_receiver: WriteId) -> Received {
+    let claims = Claims { of_receiver, founding_id, ..Claims::default() };
+    Received {
+        from,
+        incarnation: 1,
+        header: Header { claims, ..Header::default() },
+        message: None,
+        announcement: None,
+    }
+}
+
+#[test]
+fn only_a_current_member_of_the_same_cluster_can_accuse() {
+    let harmless = [(REMOVED, Some(OURS)), (UNKNOWN, Some(OURS)), (MEMBER, Some(THEIRS)), (MEMBER, None)];
+    for (from, founding_id) in harmless {
+        assert_eq!(
+            guard(Some(OURS)).receive(&greeting(from, founding_id, LOST), Time(0)),
+            Ok(false),
+            "{from}"
+        );
+    }
+
+    assert!(guard(Some(OURS)).receive(&greeting(MEMBER, Some(OURS), LOST), Time(0)).is_err());
+}
+
+#[test]
+fn an_empty_server_is_accused_only_by_the_servers_that_it_was_told_of() {
+    assert!(guard(None).receive(&greeting(REMOVED, Some(OURS), LOST), Time(0)).is_err());
+    assert_eq!(guard(None).receive(&greeting(UNKNOWN, Some(OURS), LOST), Time(0)), Ok(false));
+}
+
+#[test]
+fn a_new_server_believes_an_unknown_server_only_if_it_leads() {
+    let mut guard = guard(None);
+    let mut received = greeting(UNKNOWN, Some(THEIRS), WriteId::default());
+    assert_eq!(guard.receive(&received, Time(0)), Ok(false));
+    assert_eq!(guard.founding_id(), None);
+
+    let body = Body::AppendEntries {
+        prev: LogId::ZERO,
+        entries: Vec::new(),
+        commit: Index(0),
+        round: Round::default(),
+    };
+    received.message = Some(Message { term: Term(1), body });
+    assert_eq!(guard.receive(&received, Time(0)), Ok(true));
+    assert_eq!(guard.founding_id(), Some(THEIRS));
+}
+
+#[test]
+fn a_refusal_survives_a_power_failure() {
+    let disk = MemoryDisk::default();
+    let (mut wal, guard) = start(&disk, 10);
+    let mut guard = guard.unwrap();
+    let proof = guard.receive(&greeting(MEMBER, Some(OURS), LOST), Time(0)).unwrap_err();
+    let innocent = greeting(REMOVED, Some(OURS), WriteId::default());
+    assert_eq!(guard.receive(&innocent, Time(0)), Err(proof), "no later message is used");
+    wal.write_with(&[], &guard.begin_write(false)).unwrap();
+
+    let (_, restarted) = start(&disk.crash(|| false), 11);
+    assert!(matches!(restarted, Err(GuardError::Refused(saved)) if saved == proof));
+}
+
+#[test]
+fn an_announcement_survives_the_wire() {
+    let [sender, receiver] = [MEMBER, NodeId(1)].map(|server| Codec::new(7, server, 1, Key::new([0; 32])));
+    let address =
+        Address { peer: "raft-2:7001".parse().unwrap(), http: Some("10.0.0.2:9001".parse().unwrap()) };
+    let announcement = Announcement { address, last: LogId::ZERO };
+
+    let datagram = sender.encode_announcement(NodeId(1), Header::default(), &announcement).unwrap();
+    assert_eq!(receiver.decode(&datagram).unwrap().announcement, Some(announcement));
+}

@@ -76,8 +76,8 @@
 //! - *Retries of `RequestVote`*. If a vote request is lost, the next election timeout starts a new election.
 //! - *Numbered pre-votes*. A delayed pre-vote from an earlier attempt in the same term still counts. That can cost an
 //!   unnecessary election.
-//! - *Catch-up rounds* (D 4.2.1). A learner becomes a voter only when it has every committed entry. On a slow link and
-//!   under constant load, that can take many attempts.
+//! - *Timing of catch-up rounds* (D 4.2.1). The host times a round, and then asks for [`Change::PromoteAfterRound`].
+//!   [`Change::Promote`] needs every committed entry, which a distant learner never has under constant load.
 //! - *Snapshots from followers* (D 5). Only the leader sends its snapshot, and always all of it.
 //! - *Repair of a lost disk*. A server that has lost its disk has forgotten its votes and acknowledgements (§5.5), and
 //!   may only return under a new id.

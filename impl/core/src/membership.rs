@@ -35,7 +35,7 @@ pub enum Standing {
 pub enum Change {
     /// Adds a server as a learner, which receives the log (dissertation 4.2.1).
     AddLearner(NodeId),
-    /// Turns a learner that has caught up into a voter.
+    /// Turns a learner that has all committed entries into a voter.
     Promote(NodeId),
     /// Turns a voter into a learner.
     Demote(NodeId),
@@ -43,6 +43,14 @@ pub enum Change {
     Remove(NodeId),
     /// Changes to the given configuration. It must differ from the current one by exactly one of the other changes.
     To(Membership),
+    /// Turns a learner into a voter that may lack the latest committed entries. The host has timed a round of
+    /// replication to it, and found it shorter than an election timeout (dissertation 4.2.1).
+    PromoteAfterRound {
+        /// The learner.
+        learner: NodeId,
+        /// Last index of the leader's log when the round began. The learner need not have any later entry.
+        through: Index,
+    },
 }
 
 /// Reason why a leader refused a membership change. The configuration has not changed.
@@ -150,7 +158,7 @@ impl Membership {
                 Standing::NonMember => Ok(self.with(id, Standing::Learner)),
                 Standing::Learner | Standing::Voter => Err(Refusal::Present(id)),
             },
-            Change::Promote(id) => match self.standing(id) {
+            Change::Promote(id) | Change::PromoteAfterRound { learner: id, .. } => match self.standing(id) {
                 Standing::Learner => Ok(self.with(id, Standing::Voter)),
                 Standing::NonMember | Standing::Voter => Err(Refusal::NotALearner(id)),
             },
@@ -231,7 +239,7 @@ impl fmt::Display for Change {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Change::AddLearner(id) => write!(f, "add learner {id}"),
-            Change::Promote(id) => write!(f, "promote {id}"),
+            Change::Promote(id) | Change::PromoteAfterRound { learner: id, .. } => write!(f, "promote {id}"),
             Change::Demote(id) => write!(f, "demote {id}"),
             Change::Remove(id) => write!(f, "remove {id}"),
             Change::To(membership) => write!(f, "change to {membership}"),

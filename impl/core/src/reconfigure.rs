@@ -118,18 +118,22 @@ impl Raft {
             return Err(Refusal::NoCommitInTerm { term: self.term, commit: committed });
         }
         let next = rule!(self, OneServerAtATime(change), self.membership().after(change)?);
-        self.lagging_new_voter(&next).map_or(Ok(next), Err)
+        let required = match change {
+            Change::PromoteAfterRound { through, .. } => commit.min(*through),
+            _ => commit,
+        };
+        self.lagging_new_voter(&next, required).map_or(Ok(next), Err)
     }
 
-    /// Returns a refusal if `next` promotes a learner that lacks committed entries: a voter that lags can block all
-    /// commits (dissertation 4.2.1).
-    fn lagging_new_voter(&self, next: &Membership) -> Option<Refusal> {
+    /// Returns a refusal if `next` promotes a learner that lacks entries up to `required`: a voter that lags can block
+    /// all commits (dissertation 4.2.1).
+    fn lagging_new_voter(&self, next: &Membership, required: Index) -> Option<Refusal> {
         let is_promoted = |peer: &NodeId| {
             self.membership().standing(*peer) < Standing::Voter && next.standing(*peer) == Standing::Voter
         };
         self.peers().filter(is_promoted).find_map(|learner| {
             let matched = self.match_index(learner);
-            (matched < self.commit).then_some(Refusal::Behind { learner, matched, commit: self.commit })
+            (matched < required).then_some(Refusal::Behind { learner, matched, commit: self.commit })
         })
     }
 

@@ -16,9 +16,12 @@
 //! | both | busy | too many requests are waiting |
 //! | both | unknown | [`WAIT_MAX`] has passed, or a snapshot covers the command |
 //!
+//! A promotion may first wait up to an election timeout for its learner: see `node/catch_up.rs`.
+//!
 //! If an entry is truncated, its client gets no reply yet, because a later leader may still commit the entry. A client
 //! that does not know the outcome of its command sends it again, in the same session and with the same number.
 
+mod catch_up;
 mod pending;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -31,6 +34,7 @@ use raftlab_core::{
     Standing, Term, Time, Timing, Write,
 };
 
+use self::catch_up::Round;
 pub use self::pending::PendingWork;
 use crate::kv::{Applied, Bytes, Command, FoundingId, MemberChange, Pair, Store};
 use crate::lag::Lag;
@@ -79,6 +83,8 @@ pub struct Node {
     timing: Timing,
     limits: NodeLimits,
     store: Store,
+    /// Promotions that wait for their learners.
+    rounds: Vec<Round>,
     /// Work that the driver has released for `store`, and that did not fit into the last output.
     unapplied: VecDeque<Apply>,
     /// Stores from the leader's snapshots that the core has installed. Each replaces `store` when the log has recorded it.
@@ -197,6 +203,8 @@ pub enum Reply {
     Refused(Refusal),
     /// The server was not added, because a removed server had its name.
     WasRemoved(NodeId),
+    /// The learner was not promoted, because it has not answered for an election timeout.
+    Silent(NodeId),
     /// The transfer had no effect, because its target is not a voter.
     NoPeer(NodeId),
     /// The command was not executed, and never will be: another entry was committed instead.
@@ -273,6 +281,7 @@ impl Node {
             timing,
             limits: NodeLimits::default(),
             store,
+            rounds: Vec::new(),
             unapplied: VecDeque::new(),
             received: VecDeque::new(),
             paused_until: Time(0),
@@ -398,12 +407,13 @@ impl Node {
         }
     }
 
-    /// Fires all due timers, and replies to clients that have waited for [`WAIT_MAX`].
+    /// Fires all due timers, promotes learners that have finished a round, and replies to clients that have waited for [`WAIT_MAX`].
     pub fn wake(&mut self, now: Time) {
         while let Some(timer) = self.driver.due(now) {
             self.step_core(now, Input::Timeout(timer));
         }
         self.propose_founding_id(now);
+        self.end_rounds(now);
         self.answer_timed_out(now);
     }
 
@@ -489,6 +499,7 @@ impl Node {
             Request::Execute(_) | Request::Get(_) if self.backlog() >= self.limits.uncommitted => Reply::Busy,
             Request::Get(key) => return self.read(now, id, key),
             Request::Execute(command) => return self.ask(now, id, Input::Propose(command.encode())),
+            Request::Change(Change::Promote(learner)) => return self.promote(now, id, learner),
             Request::Change(change) => return self.change(now, id, change, None),
             Request::Add(server, at) => return self.change(now, id, Change::AddLearner(server), Some(at)),
             Request::Transfer(to) => return self.ask(now, id, Input::Transfer(to)),

@@ -43,6 +43,7 @@ const TIMEOUT_MAX: Duration = Duration::from_micros(WAIT_MAX.0);
 
 // Error messages for the replies of the core.
 const WAS_REMOVED: &str = "was removed from this cluster, and a name is never used twice: choose a new one";
+const SILENT: &str = "does not answer the leader: check that it runs and is reachable, then promote it";
 const REPLACED: &str = "another leader overwrote the entry, so it never takes effect: send the request again";
 const BUSY: &str =
     "the leader has too many uncommitted entries: check that it reaches a majority, or try again later";
@@ -184,6 +185,7 @@ impl App {
                     (Code::Refused, format!("{to} cannot become leader: name another voter"))
                 }
                 Ok(Reply::WasRemoved(server)) => (Code::Refused, format!("{server} {WAS_REMOVED}")),
+                Ok(Reply::Silent(learner)) => (Code::Refused, format!("{learner} {SILENT}")),
                 Ok(Reply::Replaced) => (Code::Replaced, REPLACED.into()),
                 Ok(Reply::Busy) => (Code::Busy, BUSY.into()),
                 Ok(Reply::Unknown) | Err(_) if changes => (Code::Unknown, UNKNOWN.into()),

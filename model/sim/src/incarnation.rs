@@ -306,7 +306,9 @@ impl Incarnation {
         }
         let has_woken = self.takes_input();
         if has_woken {
+            let last = self.host.node.raft().log().last();
             self.host.node.wake(local);
+            self.tickets.note_promotion(last, self.host.node.raft());
         }
         loop {
             let applied_max =
@@ -345,7 +347,7 @@ impl Incarnation {
         let (node, raft) = (&self.host.node, self.host.node.raft());
         let (id, applied, base) = (raft.id(), node.store().applied().index, raft.log().base().index);
         assert!(
-            self.tickets.waiting() <= node.proposals() + node.reads(),
+            self.tickets.waiting() <= node.proposals() + node.promotions() + node.reads(),
             "{id} will never answer a request"
         );
         let is_idle = self.taking.is_none() && node.next_due() != Some(Time(0));

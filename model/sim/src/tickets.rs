@@ -9,7 +9,7 @@
 
 use std::collections::BTreeMap;
 
-use raftlab_core::{Change, Index, LogId, NodeId, Raft, Role, SessionId, Term, Time};
+use raftlab_core::{Change, Index, LogId, NodeId, Raft, Role, SessionId, Standing, Term, Time};
 use raftlab_node::kv::{Applied, Command, Operation, Response, Store};
 use raftlab_node::node::{Node, Reply, Request, RequestId};
 
@@ -38,6 +38,8 @@ pub struct Ticket {
     arrival: Arrival,
     /// Entry that the server has appended for a command or a membership change, if any.
     entry: Option<(LogId, Fate)>,
+    /// True if the entry may be that of another request, which waited for the same promotion.
+    is_entry_shared: bool,
 }
 
 /// State of a server just before a request.
@@ -91,7 +93,7 @@ impl Tickets {
         self.last_id += 1;
         let id = RequestId(self.last_id);
         let arrival = Arrival::new(&request, node, now);
-        self.open.insert(id, Ticket { client, attempt, request, arrival, entry: None });
+        self.open.insert(id, Ticket { client, attempt, request, arrival, entry: None, is_entry_shared: false });
         id
     }
 
@@ -103,6 +105,22 @@ impl Tickets {
         let last = raft.log().last();
         if is_proposal && last != ticket.arrival.last {
             ticket.entry = Some((last, Fate::of(last, raft)));
+        }
+    }
+
+    /// Notes the entry of a promotion that has waited for its learner, if the core has appended one after `before`.
+    pub fn note_promotion(&mut self, before: LogId, raft: &Raft) {
+        let latest_change = raft.log().changes().next_back();
+        let Some((index, members)) = latest_change.filter(|(index, _)| *index > before.index) else { return };
+        let entry = LogId::new(raft.term(), index);
+
+        let is_promoted = |learner| members.standing(learner) == Standing::Voter;
+        let waiting = self.open.values_mut().filter(|ticket| ticket.entry.is_none());
+        let waiting: Vec<_> = waiting.filter(|ticket| ticket.learner().is_some_and(is_promoted)).collect();
+        let is_entry_shared = waiting.len() > 1;
+        for ticket in waiting {
+            ticket.entry = Some((entry, Fate::of(entry, raft)));
+            ticket.is_entry_shared = is_entry_shared;
         }
     }
 
@@ -127,7 +145,12 @@ impl Tickets {
 
     /// Returns whether a request has waited for as long as `node` may let it wait.
     pub fn is_any_overdue(&self, node: &Node, now: Time) -> bool {
-        self.open.values().next().is_some_and(|oldest| oldest.has_timed_out(node, now))
+        let Some(oldest) = self.open.values().next() else { return false };
+        let mut deadline = oldest.arrival.at.after(node.limits().wait);
+        if oldest.learner().is_some() {
+            deadline = deadline.after(node.timing().election());
+        }
+        deadline <= now
     }
 
     /// Returns the waiting clients, each with its attempt.
@@ -241,7 +264,8 @@ impl Ticket {
             }
             Reply::Store(_) => Err("the client did not ask for the store"),
             refusal => {
-                require(self.entry.is_none(), "it has appended the entry, which may take effect")?;
+                let has_entry = self.entry.is_some() && !self.is_entry_shared;
+                require(!has_entry, "it has appended the entry, which may take effect")?;
                 self.check_refusal(refusal, node)
             }
         }
@@ -255,7 +279,7 @@ impl Ticket {
         match (reply, &self.request) {
             (Reply::Busy, _) => require(is_busy, "it was below its limit of waiting requests"),
             (Reply::NotLeader(named), _) if !is_leader => require(*named == leader, "it knew another leader"),
-            (Reply::NotLeader(named), Request::Get(_)) => {
+            (Reply::NotLeader(named), Request::Get(_) | Request::Change(Change::Promote(_))) => {
                 let has_stepped_down = !raft.is_leader() || raft.term() > term;
                 let names_successor = successor.is_some() && *named == successor;
                 require(has_stepped_down || names_successor, "it still is the leader")
@@ -265,6 +289,14 @@ impl Ticket {
             (Reply::Transferring(to), Request::Transfer(wanted)) => {
                 require(to == wanted, "the client asked for another server")?;
                 require(names_voter || *to == raft.id(), "that server is not a voter")
+            }
+            // The transfer may have begun while the promotion waited.
+            (Reply::Transferring(to), Request::Change(Change::Promote(_))) if successor.is_none() => {
+                let is_in_progress = matches!(raft.role(), Role::Leader { transfer, .. } if *transfer == Some(*to));
+                require(is_in_progress, "no such transfer is in progress")
+            }
+            (Reply::Silent(server), Request::Change(Change::Promote(learner))) => {
+                require(server == learner, "the client named another server")
             }
             (Reply::Transferring(to), Request::Execute(_) | Request::Change(_) | Request::Add(..)) => {
                 require(successor == Some(*to), "no such transfer was in progress")
@@ -306,6 +338,11 @@ impl Ticket {
             }
             _ => Err("that is the outcome of another kind of entry"),
         }
+    }
+
+    /// Returns the learner, if this request is for a promotion.
+    fn learner(&self) -> Option<NodeId> {
+        if let Request::Change(Change::Promote(learner)) = self.request { Some(learner) } else { None }
     }
 
     fn has_timed_out(&self, node: &Node, now: Time) -> bool {
@@ -357,7 +394,7 @@ pub fn operation_name(request: &Request, raft: &Raft) -> &'static str {
         Request::GetStale(_) => "get stale",
         Request::Export => "snapshot",
         Request::Add(..) | Request::Change(Change::AddLearner(_)) => "add-learner",
-        Request::Change(Change::Promote(_)) => "promote",
+        Request::Change(Change::Promote(_) | Change::PromoteAfterRound { .. }) => "promote",
         Request::Change(Change::Demote(_)) => "demote",
         Request::Change(Change::Remove(_)) => "remove",
         Request::Transfer(_) => "move-leader",
@@ -380,6 +417,7 @@ fn describe(reply: &Reply) -> String {
         Reply::NotLeader(None) => "not the leader".into(),
         Reply::Refused(_) => "change refused".into(),
         Reply::WasRemoved(server) => format!("{server} was removed"),
+        Reply::Silent(learner) => format!("{learner} does not answer"),
         Reply::NoPeer(server) => format!("{server} is not a voter"),
         Reply::Replaced => "not executed".into(),
         Reply::Busy => "busy".into(),

@@ -125,6 +125,12 @@ impl Driver {
     pub fn next_due(&self) -> Option<Time> {
         self.timers.as_ref()?.next().map(|(due, _)| due)
     }
+
+    /// Returns the time of a follower's last message to this leader. Before the first one, that is when the leader began
+    /// to replicate to it. Returns `None` if this server does not replicate to `peer`, or has no timers.
+    pub fn last_heard(&self, peer: NodeId) -> Option<Time> {
+        self.timers.as_ref()?.links.get(&peer).map(|link| link.heard)
+    }
 }
 
 impl Timers {

@@ -18,6 +18,7 @@ impl Node {
         let Node {
             driver,
             store,
+            rounds,
             unapplied,
             received,
             proposals,
@@ -40,6 +41,7 @@ impl Node {
         let mut work = vec![
             ("clients that wait for a command", proposals.len() as u64),
             ("clients that wait for a read", reads.len() as u64),
+            ("promotions that wait for a learner", rounds.len() as u64),
             ("requests that count towards the leader's limit", self.backlog()),
             ("uncommitted entries", raft.log().last().index.0.saturating_sub(raft.commit().0)),
             ("unapplied entries", raft.commit().0.saturating_sub(store.applied().index.0)),

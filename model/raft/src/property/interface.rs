@@ -361,9 +361,9 @@ fn answers_truly(step: &CoreStep) -> CheckResult {
             raft.log().contains(id)
                 && matches!(payload(id.index), Some(Payload::Command(logged)) if logged == command)
         }
-        (Input::Reconfigure(_), Some(Answer::Proposed(id))) => {
+        (Input::Reconfigure(change), Some(Answer::Proposed(id))) => {
             raft.log().contains(id)
-                && matches!(payload(id.index), Some(Payload::Membership(to)) if is_next(raft, to) && is_ready(raft, to))
+                && matches!(payload(id.index), Some(Payload::Membership(to)) if is_next(raft, to) && is_ready(raft, change, to))
         }
         (Input::Transfer(asked), Some(Answer::NotAVoter(to))) => {
             *asked == to && to != raft.id() && !is_other_voter(raft, to)
@@ -402,10 +402,15 @@ fn is_next(raft: &Raft, to: &Membership) -> bool {
     })
 }
 
-/// Returns whether all new voters of `to`, the latest configuration, have every committed entry.
-fn is_ready(leader: &Raft, to: &Membership) -> bool {
+/// Returns whether all new voters of `to`, the latest configuration, have every committed entry. After a round of
+/// replication, they need only those of that round.
+fn is_ready(leader: &Raft, change: &Change, to: &Membership) -> bool {
+    let required = match change {
+        Change::PromoteAfterRound { through, .. } => leader.commit().min(*through),
+        _ => leader.commit(),
+    };
     let before = leader.log().changes().rev().nth(1).map_or(members_below(leader), |(_, members)| members);
-    let has_all = |id| leader.progress(id).is_some_and(|progress| progress.match_index >= leader.commit());
+    let has_all = |id| leader.progress(id).is_some_and(|progress| progress.match_index >= required);
     to.voters().iter().all(|id| before.voters().contains(id) || has_all(id))
 }
 

@@ -155,6 +155,17 @@ impl<R> Sessions<R> {
         self.open.contains_key(&session)
     }
 
+    /// Returns whether the table has the response to this command, so that a retry would not execute it.
+    pub fn has_response(&self, request: Request) -> bool {
+        let session = self.open.get(&request.session);
+        session.is_some_and(|session| session.responses.contains_key(&request.sequence))
+    }
+
+    /// Returns the number of responses that all sessions keep. This visits every session.
+    pub fn kept_responses(&self) -> usize {
+        self.open.values().map(|session| session.responses.len()).sum()
+    }
+
     /// Returns the session that expires when a new one needs its place.
     fn next_to_expire(&self) -> Option<SessionId> {
         let mut unused = self.open.iter().filter(|(_, session)| !session.has_executed()).map(|(id, _)| *id);

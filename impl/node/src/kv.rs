@@ -12,15 +12,17 @@
 //! one.
 
 mod command;
+mod shard;
 mod stream;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
-use raftlab_core::{Entry, Index, LogId, NodeId, Payload, SessionId, SessionOutcome, Sessions};
+use raftlab_core::{Entry, Index, LogId, NodeId, Payload, Request, SessionId, SessionOutcome, Sessions};
 
 pub use self::command::{Bytes, Command, FoundingId, Malformed, MemberChange, Operation, Response};
+use self::shard::Shard;
 pub use self::stream::{RestoreError, Summary};
 use crate::peers::Peers;
 
@@ -31,6 +33,10 @@ pub const SESSIONS_MAX: NonZeroUsize = NonZeroUsize::new(10_000).expect("not 0")
 
 /// Limit for the offset of session ids. With it, an id stays below 2^53, so that every JSON library reads it exactly.
 const SESSION_OFFSET_LIMIT: u64 = 1 << 52;
+
+/// Maximum number of commands in a session whose responses the client has not acknowledged. Every server keeps these
+/// responses.
+pub const UNANSWERED_MAX: u64 = 64;
 
 /// Keys and values, client sessions, and the addresses of the servers.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,8 +52,6 @@ pub struct Store {
     prepared: Option<MemberChange>,
     founding_id: Option<FoundingId>,
 }
-
-type Shard = BTreeMap<Bytes, Stored>;
 
 /// Value in a shard. It is the end of `bytes`, which may be the command that wrote it: then log and store share them.
 #[derive(Clone, Debug, Eq)]
@@ -149,6 +153,12 @@ impl Store {
         self.shards.iter().map(|shard| shard.len()).sum()
     }
 
+    /// Returns the size that counts towards the [quota](crate::quota): the bytes of all keys and values, and 20 more for
+    /// each pair.
+    pub fn bytes(&self) -> u64 {
+        self.shards.iter().map(|shard| shard.bytes()).sum()
+    }
+
     /// Returns whether the store has no keys.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
@@ -167,6 +177,16 @@ impl Store {
     /// Returns whether a session is open.
     pub fn is_open(&self, session: SessionId) -> bool {
         self.sessions.is_open(session)
+    }
+
+    /// Returns whether a command was executed, and its session still has the response.
+    pub fn has_executed(&self, request: Request) -> bool {
+        self.sessions.has_response(request)
+    }
+
+    /// Returns the number of responses that all sessions keep. This visits every session.
+    pub fn kept_responses(&self) -> u64 {
+        self.sessions.kept_responses() as u64
     }
 
     /// Applies the next committed entry.

@@ -30,6 +30,7 @@
 //! | [`wire`] | datagrams between servers |
 //! | [`peers`] | names and addresses of the servers |
 //! | [`protocol`] | flags that set how the protocol works |
+//! | [`quota`] | the bound on what clients can put on the disk |
 //! | [`clock`] | a clock that faults can distort |
 //! | [`journal`] | recording of every input of the core, for replay |
 //! | [`status`], [`role`] | state of a server, and why it took its role |
@@ -67,6 +68,7 @@ pub mod operation;
 pub mod peers;
 pub mod protocol;
 pub mod queue;
+pub mod quota;
 pub mod retry;
 pub mod role;
 pub mod snapshots;

@@ -14,6 +14,7 @@
 //! | read | the value | the state machine contains every write that was acknowledged before the read |
 //! | both | the current leader, if known | this server is not the leader, or lost leadership before it answered a read |
 //! | both | busy | too many requests are waiting |
+//! | both | over quota | the request needs more space than the [quota](crate::quota) allows |
 //! | both | unknown | [`WAIT_MAX`] has passed, or a snapshot covers the command |
 //!
 //! A promotion may first wait up to an election timeout for its learner: see `node/catch_up.rs`.
@@ -23,6 +24,7 @@
 
 mod catch_up;
 mod pending;
+mod space;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::mem;
@@ -36,9 +38,11 @@ use raftlab_core::{
 
 use self::catch_up::Round;
 pub use self::pending::PendingWork;
+use self::space::Space;
 use crate::kv::{Applied, Bytes, Command, FoundingId, MemberChange, Pair, Store};
 use crate::lag::Lag;
 use crate::peers::{Address, Peers};
+use crate::quota::Exceeded;
 use crate::role::{Before, RoleReason};
 use crate::snapshots::{Job, SnapshotInput};
 
@@ -85,6 +89,7 @@ pub struct Node {
     store: Store,
     /// Promotions that wait for their learners.
     rounds: Vec<Round>,
+    space: Space,
     /// Work that the driver has released for `store`, and that did not fit into the last output.
     unapplied: VecDeque<Apply>,
     /// Stores from the leader's snapshots that the core has installed. Each replaces `store` when the log has recorded it.
@@ -147,7 +152,7 @@ pub struct Settings {
     pub seed: u64,
     /// Behavior of a leader while its disk writes.
     pub disk_io: DiskIo,
-    /// Moment at which a snapshot is taken; `None` for never.
+    /// Moment at which a snapshot is taken; `None` for only when the [quota](crate::quota) demands one.
     pub compaction: Option<Compaction>,
 }
 
@@ -211,6 +216,8 @@ pub enum Reply {
     Replaced,
     /// The request had no effect, because too many requests are waiting.
     Busy,
+    /// The request had no effect, because it needs more space than the [quota](crate::quota) allows.
+    OverQuota(Exceeded),
     /// The outcome is unknown: a snapshot covers the entry, or [`WAIT_MAX`] has passed.
     Unknown,
 }
@@ -238,6 +245,8 @@ pub struct Counters {
     pub proposed: u64,
     /// Proposals that were replaced by another leader's entries.
     pub replaced: u64,
+    /// Requests refused because of the quota.
+    pub over_quota: u64,
     /// Reads answered.
     pub reads: u64,
     /// Reads refused because this server had lost leadership.
@@ -269,6 +278,7 @@ impl Node {
         if let Some(observer) = &mut observer {
             observer.before_recovery(&config, disk_io, &durable);
         }
+        let compaction = compaction.or(Some(Compaction::Entries(u64::MAX)));
         let options =
             Options { timing: Some(timing), seed, disk_io, compaction, applied: store.applied().index };
         let driver = Driver::start_observed(config, durable, options, now, |raft, effects| {
@@ -282,6 +292,7 @@ impl Node {
             limits: NodeLimits::default(),
             store,
             rounds: Vec::new(),
+            space: Space::default(),
             unapplied: VecDeque::new(),
             received: VecDeque::new(),
             paused_until: Time(0),
@@ -380,6 +391,7 @@ impl Node {
             }) if now < self.paused_until => {
                 self.counters.chunks_ignored += 1;
             }
+            NodeInput::Core(input) if self.lacks_room_for(&input) => {}
             NodeInput::Core(input) => _ = self.step_core(now, input),
             NodeInput::Request(id, request) => self.request(now, id, request),
             NodeInput::Snapshot(SnapshotInput::Finished(input, store)) => {
@@ -414,6 +426,7 @@ impl Node {
         }
         self.propose_founding_id(now);
         self.end_rounds(now);
+        self.compact_long_log(now);
         self.answer_timed_out(now);
     }
 
@@ -492,6 +505,10 @@ impl Node {
     fn request(&mut self, now: Time, id: RequestId, request: Request) {
         // Session ids depend on the founding id, so its entry must come before those of clients.
         self.propose_founding_id(now);
+
+        if let Some(refusal) = self.refuse_for_space(&request) {
+            return self.output.replies.push((id, refusal));
+        }
 
         let reply = match request {
             Request::GetStale(key) => self.value(&key),

@@ -48,7 +48,8 @@ pub const FLAGS: [(&str, &str, &str); 10] = [
     (
         "snapshot-count",
         "N",
-        "Take a snapshot after this many log entries instead, whatever their size; 0 for never",
+        "Take a snapshot after this many log entries instead, whatever their size; 0 for only when the quota \
+         demands one",
     ),
     (
         "mtu",

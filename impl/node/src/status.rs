@@ -7,6 +7,7 @@ use crate::event::EventKind;
 use crate::kv::FoundingId;
 use crate::node::{Counters, Node};
 use crate::peers::Peers;
+use crate::quota::Quota;
 use crate::role::{Role, RoleReason};
 
 /// Status of a server, taken when its core's thread was last idle.
@@ -48,6 +49,10 @@ pub struct Status {
     pub reads: usize,
     /// Number of keys in the store.
     pub keys: usize,
+    /// Size of the store in bytes, as the quota counts it.
+    pub store_bytes: u64,
+    /// Limit on that size, while this server leads.
+    pub quota: Quota,
     /// True if the server has not applied what its leader had committed an election timeout ago.
     pub is_behind: bool,
     /// True if the server knows that it was removed from the cluster.
@@ -87,6 +92,8 @@ impl Status {
             proposals: node.proposals(),
             reads: node.reads(),
             keys: node.store().len(),
+            store_bytes: node.store().bytes(),
+            quota: node.quota(),
             is_behind: node.is_behind(),
             is_removed: raft.is_removed(),
             counters: node.counters(),

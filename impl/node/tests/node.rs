@@ -2,6 +2,8 @@
 //!
 //! Acknowledged writes must survive, and in the end all servers must have the same store.
 
+mod quota;
+
 use std::collections::BTreeMap;
 
 use raftlab_core::{

@@ -26,6 +26,8 @@ use raftlab_core::NodeId;
 use raftlab_node::api::{Code, ErrorDocument};
 use raftlab_node::metrics::Metrics;
 use raftlab_node::node::{Reply, Request, WAIT_MAX};
+use raftlab_node::quota::Exceeded;
+use raftlab_units::format::size;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::net::TcpListener;
@@ -47,6 +49,8 @@ const SILENT: &str = "does not answer the leader: check that it runs and is reac
 const REPLACED: &str = "another leader overwrote the entry, so it never takes effect: send the request again";
 const BUSY: &str =
     "the leader has too many uncommitted entries: check that it reaches a majority, or try again later";
+const LOG_FULL: &str = "the leader's log is at its limit until a snapshot is finished: try again. If this lasts, \
+                        check that the leader reaches a majority, and that its disk has room for a snapshot";
 const UNKNOWN: &str = "the outcome is unknown: the change may have taken effect, or may still do so";
 const TIMED_OUT: &str = "timeout: check that there is a leader, and that it reaches a majority";
 
@@ -188,12 +192,41 @@ impl App {
                 Ok(Reply::Silent(learner)) => (Code::Refused, format!("{learner} {SILENT}")),
                 Ok(Reply::Replaced) => (Code::Replaced, REPLACED.into()),
                 Ok(Reply::Busy) => (Code::Busy, BUSY.into()),
+                Ok(Reply::OverQuota(exceeded)) => return Err(self.over_quota(exceeded)),
                 Ok(Reply::Unknown) | Err(_) if changes => (Code::Unknown, UNKNOWN.into()),
                 Ok(Reply::Unknown) => (Code::TimedOut, TIMED_OUT.into()),
                 Err(_) => (Code::Stopping, "the server is stopping".into()),
                 Ok(reply) => return Ok(reply),
             };
         Err(error_response(code, message))
+    }
+
+    fn over_quota(&self, exceeded: Exceeded) -> ErrorResponse {
+        let status = self.handle.status();
+        let quota = status.quota;
+        let problem = match exceeded {
+            Exceeded::Log => return error_response(Code::Busy, LOG_FULL),
+            Exceeded::Store => format!(
+                "the store is full: this value does not fit into the quota of {quota}. Reads and deletes still work. \
+                 Delete keys that you no longer need"
+            ),
+            Exceeded::Responses => format!(
+                "the sessions keep as many responses as the quota of {quota} allows. Send one command at a time, with \
+                 `unanswered` equal to `sequence`"
+            ),
+            Exceeded::Servers => format!(
+                "the cluster remembers as many servers, removed ones included, as the quota of {quota} allows. Keep \
+                 the present members"
+            ),
+        };
+
+        let larger = quota.doubled(status.store_bytes);
+        let message = format!(
+            "{problem}, or restart the servers one by one with `--quota-backend-bytes {larger}`, if each has {} of disk \
+             space",
+            size(larger.disk_bytes())
+        );
+        error_response(Code::NoSpace, message)
     }
 
     fn not_leader(&self, leader: Option<NodeId>) -> ErrorResponse {

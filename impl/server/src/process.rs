@@ -29,6 +29,7 @@ mod initial_members;
 mod inputs;
 mod mtu;
 mod probe;
+mod quota;
 mod resolver;
 mod shared;
 mod snapshot_threads;
@@ -55,10 +56,11 @@ use raftlab_node::journal::Journal;
 use raftlab_node::kv::FoundingId;
 use raftlab_node::node::{Node, Observer, Reply, Request, Settings};
 use raftlab_node::peers::{Address, Peers, server_name};
+use raftlab_node::quota::Quota;
 use raftlab_node::snapshots::{self, JobError, SnapshotInput};
 use raftlab_node::status::Status;
 use raftlab_node::traffic::Kind;
-use raftlab_node::wal::{Identity, Opened, Recovery, SEGMENT_BYTES, Wal, WriteError};
+use raftlab_node::wal::{Identity, Opened, Recovery, Wal, WriteError};
 use raftlab_node::wire::{self, COMMAND_BYTES_MAX, Codec, Key, cluster_id};
 
 use self::core_thread::{Core, Disk};
@@ -102,6 +104,8 @@ pub struct Options {
     pub mtu: Option<u16>,
     /// Timers, disk I/O and snapshots.
     pub settings: Settings,
+    /// Limit on the size of the store; the default, or less on a small disk, if absent.
+    pub quota: Option<Quota>,
     /// Syncs writes to disk. Without this, a crash of the machine loses acknowledged writes.
     pub is_synced: bool,
     /// Enables fault injection.
@@ -203,9 +207,9 @@ impl Process {
         let is_first_key = listen.ip().is_loopback() && !incarnation::exists(&options.data_dir);
         let key = if is_first_key { Key::read_or_create } else { Key::read }(&options.key_file)?;
         let (fired, is_stopping) = (Arc::new(FaultCounters::default()), Arc::new(AtomicBool::new(false)));
-        let (disk, profile) = open_disk(&options, &fired, &is_stopping)?;
+        let (disk, profile, quota) = open_disk(&options, &fired, &is_stopping)?;
         let identity = Identity { cluster: cluster_id(&options.token), server: own };
-        let Opened { mut wal, durable, recovery } = Wal::open(disk, identity, SEGMENT_BYTES)?;
+        let Opened { mut wal, durable, recovery } = Wal::open(disk, identity, quota.segment_bytes())?;
         initial_members::check_backup(&options, &durable)?;
         warn_of_promise(durable.promise, &options.config);
         initial_members::check(&options.data_dir, &options.config, options.allow_other_members)?;
@@ -226,8 +230,9 @@ impl Process {
         let store = snapshots::load(wal.disk(), durable.snapshot.as_deref())?;
         let settings = options.settings;
         let founding_id = FoundingId(RandomState::new().hash_one(incarnation));
-        let node =
-            Node::recover(config, durable, store, settings, Time(0), observer).with_founding_id(founding_id);
+        let node = Node::recover(config, durable, store, settings, Time(0), observer)
+            .with_founding_id(founding_id)
+            .with_quota(quota);
         let shared =
             Arc::new(Shared::new(Status::of(&node), amnesia, settings.seed, fired, profile, is_stopping));
         let run = Process::run(options, recovery, (socket, codec, key, mtu), shared, (wal, node, journal));
@@ -362,7 +367,7 @@ fn open_disk(
     options: &Options,
     fired: &Arc<FaultCounters>,
     is_stopping: &Arc<AtomicBool>,
-) -> Result<(Directory, Arc<SharedDiskFault>), StartError> {
+) -> Result<(Directory, Arc<SharedDiskFault>, Quota), StartError> {
     initial_members::check_directories(options)?;
     let path = options.log_dir();
     let in_directory = StartError::at(&path);
@@ -375,7 +380,8 @@ fn open_disk(
     initial_members::check_log(&disk, options)?;
     let is_readable = !profile.fault().stall;
     probe::warn_of_slow_disk(&disk, options.settings.timing, is_readable);
-    Ok((disk, profile))
+    let quota = quota::choose(options.quota, &disk, &path).map_err(in_directory)?;
+    Ok((disk, profile, quota))
 }
 
 fn open_journal(dir: &Path, identity: Identity) -> Result<(Journal, Box<dyn Observer>), StartError> {

@@ -10,6 +10,7 @@ mod lost_data;
 mod names;
 mod process;
 mod program;
+mod quota;
 mod refusals;
 mod support;
 #[path = "../../units/tests/wording/mod.rs"]

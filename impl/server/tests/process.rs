@@ -49,6 +49,7 @@ fn options(id: u64, peers: &Peers, dir: &Path, disk_io: DiskIo, incarnation: u64
             disk_io,
             compaction: None,
         },
+        quota: None,
         is_synced: true,
         chaos: false,
         record: None,

@@ -379,10 +379,10 @@ fn metrics_have_the_same_names_as_in_etcd() {
 }
 
 /// Small file system. Mounting it requires privileges.
-struct SmallDisk(std::path::PathBuf);
+pub struct SmallDisk(std::path::PathBuf);
 
 impl SmallDisk {
-    fn mount(dir: &std::path::Path) -> Option<SmallDisk> {
+    pub fn mount(dir: &std::path::Path) -> Option<SmallDisk> {
         std::fs::create_dir_all(dir).unwrap();
         let mut mount = Command::new("mount");
         let mounted = mount.args(["-t", "tmpfs", "-o", "size=48m", "tmpfs"]).arg(dir).output().ok()?;
@@ -412,7 +412,8 @@ fn a_server_stops_on_a_full_disk_and_restarts_when_there_is_space() {
         return;
     };
     let mut command = cluster.command(follower);
-    command.arg("--wal-dir").arg(disk.0.join("log"));
+    // The default quota would keep the log short enough for this disk.
+    command.args(["--quota-backend-bytes", "2GiB"]).arg("--wal-dir").arg(disk.0.join("log"));
     copy_log(&cluster.data_dir(follower).join("log"), &disk.0.join("log"));
     cluster.start_with(follower, &mut command);
 

@@ -182,7 +182,9 @@ impl ClientRequest {
             Reply::Value(pair) => ClientResponse::Value(pair.as_ref().map(|pair| pair.value.clone())),
             Reply::Store(_) => ClientResponse::Exported,
             Reply::Refused(refusal) => ClientResponse::NotDone(refusal.to_string()),
-            Reply::Silent(learner) => ClientResponse::NotDone(format!("{learner} does not answer the leader")),
+            Reply::Silent(learner) => {
+                ClientResponse::NotDone(format!("{learner} does not answer the leader"))
+            }
             Reply::NoPeer(server) => ClientResponse::NotDone(format!("there is no voter {server}")),
             Reply::WasRemoved(server) => {
                 ClientResponse::NotDone(format!("{server} was removed, and a name is never used twice"))

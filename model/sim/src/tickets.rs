@@ -93,7 +93,8 @@ impl Tickets {
         self.last_id += 1;
         let id = RequestId(self.last_id);
         let arrival = Arrival::new(&request, node, now);
-        self.open.insert(id, Ticket { client, attempt, request, arrival, entry: None, is_entry_shared: false });
+        self.open
+            .insert(id, Ticket { client, attempt, request, arrival, entry: None, is_entry_shared: false });
         id
     }
 
@@ -292,7 +293,8 @@ impl Ticket {
             }
             // The transfer may have begun while the promotion waited.
             (Reply::Transferring(to), Request::Change(Change::Promote(_))) if successor.is_none() => {
-                let is_in_progress = matches!(raft.role(), Role::Leader { transfer, .. } if *transfer == Some(*to));
+                let is_in_progress =
+                    matches!(raft.role(), Role::Leader { transfer, .. } if *transfer == Some(*to));
                 require(is_in_progress, "no such transfer is in progress")
             }
             (Reply::Silent(server), Request::Change(Change::Promote(learner))) => {
@@ -421,6 +423,7 @@ fn describe(reply: &Reply) -> String {
         Reply::NoPeer(server) => format!("{server} is not a voter"),
         Reply::Replaced => "not executed".into(),
         Reply::Busy => "busy".into(),
+        Reply::OverQuota(_) => "over quota".into(),
         Reply::Unknown => "outcome unknown".into(),
     }
 }

@@ -38,6 +38,12 @@ fn every_verb_and_condition_is_in_a_scenario_for_real_processes() {
 }
 
 #[test]
+fn a_distant_learner_is_promoted_under_load() {
+    let script = include_str!("../../../runner/tests/promote-distant.scenario");
+    run_script(&fresh_dir("promote-distant"), "promote-distant", script, "udp");
+}
+
+#[test]
 fn every_verb_works_on_real_processes() {
     // Only `fail-write` needs strace.
     let fails = Scenario::parse("test", "up 1\nfail-write n1").expect("a valid scenario");

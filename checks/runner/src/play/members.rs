@@ -17,7 +17,7 @@ use crate::record::ChangeKind;
 /// Timeout of a change. A new server may have to receive a snapshot first.
 const CHANGES_WITHIN: Duration = Duration::from_secs(30);
 
-/// Maximum number of entries that a learner may lack when it becomes a voter.
+/// Maximum number of entries that a learner may lack when another system makes it a voter. Our own leader decides by time.
 const LAG_MAX: u64 = 1000;
 
 /// Changes the membership, and waits until the change is complete.
@@ -73,9 +73,10 @@ async fn add(cluster: &Cluster, server: NodeId) -> Result<(), Failure> {
 
 async fn promote(cluster: &Cluster, server: NodeId) -> Result<(), Failure> {
     let name = server.to_string();
+    let lag_max = if cluster.run.setup.system.is_some() { LAG_MAX } else { u64::MAX };
     until(cluster, &format!("promoting {server}"), |leader| match standing(leader, &name) {
         Some(Standing::Voter) => Next::Done,
-        _ if lag(leader, &name).is_some_and(|lag| lag <= LAG_MAX) => Next::Request(Proposal::Promote(server)),
+        _ if lag(leader, &name).is_some_and(|lag| lag <= lag_max) => Next::Request(Proposal::Promote(server)),
         _ => Next::Wait,
     })
     .await?;

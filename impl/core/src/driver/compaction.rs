@@ -78,19 +78,34 @@ impl Driver {
         self.growth.iter_mut().for_each(Growth::end_snapshot);
     }
 
+    /// Asks for a snapshot in the next output, however little the log has grown, and whatever followers need. A host calls
+    /// this when it runs out of space.
+    ///
+    /// Returns false if a snapshot is being taken, there is nothing to compact, or the driver has no [`Compaction`].
+    pub fn ask_for_snapshot(&mut self) -> bool {
+        let Some(growth) = self.growth else { return false };
+        let through = growth.applied;
+
+        // A durable state machine may be ahead of the entries that this process has seen committed.
+        let is_possible =
+            !growth.is_saving && through >= self.applied_before && self.raft.can_compact(through);
+        if is_possible {
+            self.growth = Some(Growth { entries: 0, bytes: 0, is_saving: true, ..growth });
+            self.ready.apply.push(Apply::TakeSnapshot(through));
+        }
+        is_possible
+    }
+
     pub(super) fn ask_for_snapshot_if_due(&mut self) {
         let Some(growth) = self.growth else { return };
-        let (raft, through) = (&self.raft, growth.applied);
+        let raft = &self.raft;
         let length = raft.snapshot().map_or(0, |snapshot| snapshot.length);
-        // A durable state machine may be ahead of the entries that this process has seen committed.
-        let is_possible = !growth.is_saving && through >= self.applied_before;
-        if !is_possible || !growth.is_enough(length) || !raft.can_compact(through) {
+        if !growth.is_enough(length) {
             return;
         }
         let may_wait = growth.bytes < length.saturating_mul(2).max(WAIT_BYTES_MIN);
         if !rule!(raft, CompactionWaitsForTransfer, may_wait && self.is_follower_catching_up()) {
-            self.growth = Some(Growth { entries: 0, bytes: 0, is_saving: true, ..growth });
-            self.ready.apply.push(Apply::TakeSnapshot(through));
+            self.ask_for_snapshot();
         }
     }
 

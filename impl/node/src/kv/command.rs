@@ -7,6 +7,7 @@ use std::sync::Arc;
 use raftlab_core::{Index, NodeId, Request};
 use serde::{Deserialize, Serialize};
 
+use super::shard::pair_bytes;
 use super::{Shard, Stored};
 use crate::peers::{Address, HostPort};
 
@@ -166,6 +167,17 @@ impl Operation {
             | Operation::Delete { key }
             | Operation::CompareAndSwap { key, .. } => key,
         }
+    }
+
+    /// Returns the most that the operation adds to the [size of the store](super::Store::bytes), or `None` if it writes no
+    /// value.
+    pub fn stored_bytes(&self) -> Option<u64> {
+        let value = match self {
+            Operation::Put { value, .. } => value,
+            Operation::CompareAndSwap { value, .. } => value.as_ref()?,
+            Operation::Delete { .. } => return None,
+        };
+        Some(pair_bytes(self.key().0.len(), value.0.len()))
     }
 
     /// Executes the operation of the entry at index `at`, whose command is `encoded`.

@@ -113,6 +113,17 @@ fn log(page: &mut Page<'_>, Metrics { status, refused, .. }: &Metrics) -> fmt::R
     page.add("log_last_index", "Index of the last entry in the log", gauge(status.last.0))?;
     page.add("log_base_index", "Index of the last entry covered by a snapshot", gauge(status.base.0))?;
     page.add("keys", "Number of keys", gauge(status.keys))?;
+    page.add(
+        "db_total_size_in_bytes",
+        "Size of the store, as the quota counts it",
+        gauge(status.store_bytes),
+    )?;
+    page.add(
+        "quota_backend_bytes",
+        "Size of the store at which puts are refused",
+        gauge(status.quota.bytes()),
+    )?;
+    page.add("requests_over_quota", "Requests refused because of the quota", counter(count.over_quota))?;
     page.add("snapshot_taken", "Snapshots taken by this server", counter(count.snapshots_taken))?;
     page.add("snapshot_installed", "Snapshots installed from a leader", counter(count.snapshots_installed))?;
     page.add(

@@ -24,6 +24,7 @@ impl Node {
             proposals,
             reads,
             output,
+            space: _,
             timing: _,
             limits: _,
             paused_until: _,

@@ -5,15 +5,11 @@ use axum::extract::State;
 use axum::response::Response as HttpResponse;
 use raftlab_core::{Index, Request, Sequence, SessionId};
 use raftlab_node::api::{Code, Consistency, KvRequest, Opened, SessionRequest, Swapped, Value, Written};
-use raftlab_node::kv::{Applied, Command, Operation, Response};
+use raftlab_node::kv::{Applied, Command, Operation, Response, UNANSWERED_MAX};
 use raftlab_node::node::{self, Reply};
 use tracing::{Instrument, debug_span};
 
 use super::{App, ErrorResponse, error_response, ok, read};
-
-/// Maximum number of commands in a session whose responses the client has not acknowledged. Every server keeps these
-/// responses.
-const UNANSWERED_MAX: u64 = 64;
 
 /// Handles `POST /v1/kv`.
 pub async fn kv(State(app): State<App>, body: Bytes) -> Result<HttpResponse, ErrorResponse> {

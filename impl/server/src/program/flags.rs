@@ -10,6 +10,7 @@ use clap::{Arg, ArgMatches, Args, Command, CommandFactory, FromArgMatches, Parse
 use raftlab_core::{Config, NodeId, Voters};
 use raftlab_node::peers::{Address, HostPort, Peers, server_name};
 use raftlab_node::protocol::{FLAGS, Protocol};
+use raftlab_node::quota::Quota;
 use raftlab_node::wire::{Key, cluster_id};
 use raftlab_units::Failure;
 use tracing_subscriber::filter::Targets;
@@ -75,6 +76,10 @@ pub struct Flags {
     /// Settings of the protocol.
     #[command(flatten)]
     pub raft: RaftFlags,
+    /// Size of all keys and values above which puts are refused. The disk needs six times as much, and 40 MiB more
+    /// [default: 2GiB, or as much as the disk has room for]
+    #[arg(long, value_name = "SIZE", value_parser = quota)]
+    pub quota_backend_bytes: Option<Quota>,
     /// Whether writes to the write-ahead log are synced to disk
     #[arg(long, value_enum, default_value_t, value_name = "WHEN")]
     pub fsync: Fsync,
@@ -187,6 +192,7 @@ impl Flags {
             key_file: key_file.ok_or_else(|| Failure::usage(no_home))?,
             mtu: self.raft.0.mtu,
             settings,
+            quota: self.quota_backend_bytes,
             is_synced: self.fsync == Fsync::Always,
             chaos: self.chaos,
             record: self.record.clone(),
@@ -300,6 +306,10 @@ fn advertised(text: &str) -> Result<HostPort, String> {
     let address = text.parse::<HostPort>().map_err(|error| error.to_string())?;
     let advice = "nothing can be sent there: give the host name or IP address of this machine, and a port other than 0";
     address.is_specific().then_some(address).ok_or_else(|| advice.into())
+}
+
+fn quota(text: &str) -> Result<Quota, String> {
+    Quota::new(raftlab_units::size(text)?).ok_or_else(|| format!("it must be at least {}", Quota::MIN))
 }
 
 fn threads(text: &str) -> Result<usize, String> {

@@ -1,0 +1,60 @@
+//! Promotion of learners that are distant, slow or dead (dissertation 4.2.1).
+
+use raftlab_runner::Verdict;
+
+use super::{START, judge, run};
+
+const LOAD: &str = "load 16 clients reads 0:1 rate 2000\n";
+
+/// Returns whether one request promotes the learner n4 after these lines. `after` follows the request at once.
+fn is_promoted(before: &str, after: &str) -> bool {
+    let script = format!(
+        "up 3\n{START}propose add n4\nwait 1s\n{before}\npropose promote n4\n{after}\nexpect 4 voters within 3s\n"
+    );
+    let run = run(&script);
+    let is_promoted = run.record.expectations.last().unwrap().holds;
+
+    let expected = if is_promoted { Verdict::Verified } else { Verdict::Unexpected };
+    assert_eq!(judge(&run).verdict.verdict, expected, "{script}");
+    is_promoted
+}
+
+#[test]
+fn a_distant_learner_is_promoted_under_load() {
+    assert_eq!(judge(&run(include_str!("promote-distant.scenario"))).verdict.verdict, Verdict::Verified);
+    assert!(is_promoted(&format!("{LOAD}link n1 n4 delay 25ms\nwait 500ms"), ""));
+}
+
+#[test]
+fn the_lab_promotes_a_learner_that_lacks_thousands_of_entries() {
+    let script = format!(
+        "up 3\n{START}propose add n4\nwait 1s\nlink n1 n4 delay 300ms\nwait 1s\n{LOAD}wait 1s\npromote n4\n\
+         expect 4 voters within 1s\n"
+    );
+    assert_eq!(judge(&run(&script)).verdict.verdict, Verdict::Verified);
+}
+
+#[test]
+fn a_learner_whose_round_takes_an_election_timeout_is_refused() {
+    let load = "load 2 clients reads 0:1 rate 100\n";
+    assert!(is_promoted(&format!("{load}link n1 n4 delay 400ms\nwait 5s"), ""));
+    assert!(!is_promoted(&format!("{load}link n1 n4 delay 600ms\nwait 5s"), ""));
+    assert!(!is_promoted(&format!("{load}slow-disk n4 1500ms\nwait 2s"), ""));
+}
+
+#[test]
+fn a_dead_learner_is_refused_even_if_it_has_every_entry() {
+    assert!(!is_promoted("kill n4\nwait 150ms", ""));
+    assert!(!is_promoted("kill n4\nwait 2s", ""));
+    assert!(!is_promoted(&format!("{LOAD}wait 200ms\nkill n4\nwait 5ms"), ""));
+    assert!(is_promoted("pause n4 500ms\nwait 150ms", ""));
+}
+
+#[test]
+fn a_waiting_promotion_gets_a_possible_reply_whatever_happens() {
+    let distant = "load 2 clients reads 0:1 rate 100\nlink n1 n4 delay 200ms\nwait 3s";
+    assert!(is_promoted(distant, "propose promote n4"));
+    assert!(!is_promoted(distant, "wait 50ms\npropose remove n4"));
+    // The client asks the next leader, which is close to n4.
+    assert!(is_promoted(distant, "wait 50ms\npropose move-leader n2"));
+}

@@ -320,7 +320,8 @@ async fn tell_all(
     Ok(())
 }
 
-/// Sends a fault to a server, which injects it. Retries if the server does not know a peer from its log yet.
+/// Sends a fault to a server, which injects it. Retries if the server has only just been started, or does not
+/// know a peer from its log yet.
 async fn tell(processes: &Processes<Node>, server: NodeId, request: &ChaosRequest) -> Result<(), Failure> {
     let deadline = Instant::now() + KNOWS_WITHIN;
     let key = Key::read_or_create(&processes.dir.join(KEY));
@@ -333,6 +334,9 @@ async fn tell(processes: &Processes<Node>, server: NodeId, request: &ChaosReques
                 return Err(Failure::data(format!("{server} refuses the fault: {error}")));
             }
             Err(Reason::ErrorResponse { .. }) => tokio::time::sleep(LOOKS_EVERY).await,
+            Err(Reason::Unreachable { .. }) if processes.is_up(server) && Instant::now() < deadline => {
+                tokio::time::sleep(LOOKS_EVERY).await;
+            }
             Err(reason) => {
                 let message = format!("{server} did not confirm the fault, which may be in force: {reason}");
                 return Err(Failure { exit: exit::UNREACHABLE, message });

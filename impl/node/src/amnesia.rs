@@ -26,9 +26,12 @@
 //! A new cluster may have the names, addresses, token and key of an old one, whose machines may boot again. So every
 //! datagram also names its sender's [`FoundingId`], and a server ignores those of another cluster.
 //!
-//! A new server has no founding id yet. It learns it from its store, or from a datagram. It believes only a leader, a
-//! member, or a server that its `--initial-cluster` lists. Until then, it cannot know who the current members are, so
-//! the listed servers may accuse it, too.
+//! A new server has no founding id yet. It learns it from its store, or from a datagram. It believes only a member, a
+//! leader, or a server that its `--initial-cluster` lists. Until then, it cannot know who the current members are, so
+//! all of these may accuse it.
+//!
+//! Any other server that remembers it may be left over from an earlier cluster, or may have joined this one. So the new
+//! server [waits a little](AmnesiaGuard::is_waiting_for_leader) for that cluster's leader, before it starts an election.
 //!
 //! # What cannot be detected
 //!
@@ -37,11 +40,12 @@
 //! after an acknowledged write is gone:
 //!
 //! - The cluster has one server, or all servers lose their directories together.
-//! - A majority of the initial members returns empty, and elects a leader before it hears from another server. That
-//!   cannot be told from the start of a new cluster, and so it is one. It never touches the data of the survivors.
+//! - A majority of the initial members returns empty, and hears neither from a leader nor from another initial member.
+//!   That cannot be told from the start of a new cluster, and so it is one. It never touches the data of the survivors.
 //! - The reachable peers have never heard from the server: they were down or cut off since its first start, or since
 //!   they joined.
 //! - The server starts from a copy, and the reachable peers last heard from it before that copy was made.
+//! - The witness has restarted before it learned the founding id, and has not heard from the server since.
 //! - The witness crashes before it saves what it heard. It saves with its next write, at once if the writer's
 //!   incarnation is new to it, and otherwise within an election timeout.
 //!
@@ -50,13 +54,16 @@
 
 use std::collections::BTreeMap;
 
-use raftlab_core::{Body, NodeId, Time, Timing};
+use raftlab_core::{Body, NodeId, Span, Time, Timing};
 use serde::{Deserialize, Serialize};
 
 use crate::disk::Disk;
 use crate::kv::FoundingId;
 use crate::wal::{Wal, WriteError};
 use crate::wire::Received;
+
+/// Number of election timeouts for which a new server waits for the leader of a cluster that remembers it.
+const LEADER_WAIT_TIMEOUTS: u64 = 5;
 
 /// Id of one synced write to a server's log. The default stands for no write.
 ///
@@ -135,8 +142,10 @@ pub struct AmnesiaGuard {
     save_at: Option<Time>,
     /// Other members of the cluster.
     members: Vec<NodeId>,
-    /// Servers that `--initial-cluster` lists.
-    listed: Vec<NodeId>,
+    /// Servers that this one believes while it has no founding id: those that `--initial-cluster` lists, and leaders.
+    trusted: Vec<NodeId>,
+    /// Time at which this server, without a founding id, first heard of a write that its log lacks.
+    remembered_since: Option<Time>,
     contacts: BTreeMap<NodeId, Contact>,
 }
 
@@ -149,6 +158,8 @@ struct Contact {
     told: Option<(Time, WriteId)>,
     /// True if the peer needs this server's claims now.
     is_urgent: bool,
+    /// True if this incarnation has had a datagram from the peer's intact log.
+    is_heard: bool,
 }
 
 impl WriteId {
@@ -182,6 +193,10 @@ impl KnownWrites {
     /// Adds later writes.
     pub fn extend(&mut self, later: &KnownWrites) {
         self.extend_own(later);
+        if self.founding_id.is_none() && later.founding_id.is_some() {
+            // The record with the founding id repeats the peers' writes that still count.
+            self.peers.clear();
+        }
         self.peers.extend(&later.peers);
         self.founding_id = self.founding_id.or(later.founding_id);
         self.refusal = self.refusal.or(later.refusal);
@@ -235,7 +250,8 @@ impl AmnesiaGuard {
             unsaved: KnownWrites::default(),
             save_at: None,
             members: Vec::new(),
-            listed,
+            trusted: listed,
+            remembered_since: None,
             contacts: BTreeMap::new(),
         })
     }
@@ -247,11 +263,43 @@ impl AmnesiaGuard {
 
     /// Notes the founding id of the cluster. Only the first one counts. A host calls this when its store has one.
     pub fn set_founding_id(&mut self, founding_id: FoundingId) {
-        if self.known.founding_id.is_none() {
-            self.known.founding_id = Some(founding_id);
-            self.unsaved.founding_id = Some(founding_id);
-            self.save_at = Some(Time(0));
+        if self.known.founding_id.is_some() {
+            return;
         }
+
+        // What earlier starts have heard may be about namesakes in a cluster that never got a founding id.
+        let contacts = &self.contacts;
+        self.known.peers.retain(|peer, _| contacts.get(peer).is_some_and(|contact| contact.is_heard));
+        self.unsaved.peers = self.known.peers.clone();
+
+        self.known.founding_id = Some(founding_id);
+        self.unsaved.founding_id = Some(founding_id);
+        self.save_at = Some(Time(0));
+    }
+
+    /// Notes what a datagram tells a server without a founding id about a cluster that already runs. A host calls this for
+    /// every datagram, before all other checks: such a cluster addresses an earlier incarnation of this server.
+    pub fn note_sender(&mut self, received: &Received, now: Time) {
+        let claims = received.header.claims;
+        if self.known.founding_id.is_some() || claims.founding_id.is_none() {
+            return;
+        }
+
+        let body = received.message.as_ref().map(|message| &message.body);
+        let is_leader = matches!(body, Some(Body::AppendEntries { .. } | Body::InstallSnapshot(_)));
+        if is_leader && !self.trusted.contains(&received.from) {
+            self.trusted.push(received.from);
+        }
+        if self.lacks(claims.of_receiver) {
+            self.remembered_since.get_or_insert(now);
+        }
+    }
+
+    /// Returns whether this server should start no election yet. It would found a new, empty cluster, while another one
+    /// remembers it and may be about to elect a leader.
+    pub fn is_waiting_for_leader(&self, now: Time) -> bool {
+        let wait = Span(self.timing.election().0.saturating_mul(LEADER_WAIT_TIMEOUTS));
+        self.known.founding_id.is_none() && self.remembered_since.is_some_and(|since| now < since.after(wait))
     }
 
     /// Returns the proof that this server has lost data, once a member has given one. The host must then save it
@@ -264,13 +312,10 @@ impl AmnesiaGuard {
     /// a datagram must have no effect at all.
     pub fn is_from_stranger(&self, received: &Received) -> bool {
         let Some(theirs) = received.header.claims.founding_id else { return false };
-        if let Some(ours) = self.known.founding_id {
-            return ours != theirs;
+        match self.known.founding_id {
+            Some(ours) => ours != theirs,
+            None => !self.members.contains(&received.from) && !self.trusted.contains(&received.from),
         }
-
-        let body = received.message.as_ref().map(|message| &message.body);
-        let is_leader = matches!(body, Some(Body::AppendEntries { .. } | Body::InstallSnapshot(_)));
-        !is_leader && !self.members.contains(&received.from) && !self.listed.contains(&received.from)
     }
 
     /// Returns whether a datagram shows that its sender still has the write that this server knows of.
@@ -343,7 +388,7 @@ impl AmnesiaGuard {
         let is_member = self.members.contains(&peer);
         match self.known.founding_id {
             Some(ours) => is_member && founding_id == Some(ours),
-            None => is_member || self.listed.contains(&peer),
+            None => is_member || self.trusted.contains(&peer),
         }
     }
 
@@ -353,6 +398,7 @@ impl AmnesiaGuard {
         let known = self.known.peers.get(&peer).copied().unwrap_or_default();
         let contact = self.contacts.entry(peer).or_default();
         contact.knows = of_receiver;
+        contact.is_heard |= is_intact;
         // A server that has not joined, and has made only its first write, has nothing to lose. It may start anew.
         let matters = |write: WriteId| write.number > 1 || self.members.contains(&peer);
         let own = self.known.last();

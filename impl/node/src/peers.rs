@@ -7,7 +7,7 @@
 
 mod host_port;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::str::FromStr;
 
@@ -38,6 +38,8 @@ pub struct AddressBook {
     pub listed: Peers,
     /// Addresses that running servers have announced themselves. They count most.
     pub announced: Peers,
+    /// Servers whose datagrams arrive through a relay or a NAT. Their listed peer address is the way to reach them.
+    pub relayed: BTreeSet<NodeId>,
 }
 
 impl AddressBook {
@@ -46,6 +48,11 @@ impl AddressBook {
         let mut current = self.logged.clone();
         current.extend(&self.listed);
         current.extend(&self.announced);
+        for server in &self.relayed {
+            if let Some(listed) = self.listed.get(*server) {
+                current.insert(*server, listed);
+            }
+        }
         current
     }
 }

@@ -46,6 +46,16 @@ fn greeting(from: NodeId, founding_id: Option<FoundingId>, of_receiver: WriteId)
     }
 }
 
+fn heartbeat() -> Message {
+    let body = Body::AppendEntries {
+        prev: LogId::ZERO,
+        entries: Vec::new(),
+        commit: Index(0),
+        round: Round::default(),
+    };
+    Message { term: Term(1), body }
+}
+
 #[test]
 fn only_a_current_member_of_the_same_cluster_can_accuse() {
     let harmless = [(REMOVED, Some(OURS)), (UNKNOWN, Some(OURS)), (MEMBER, Some(THEIRS)), (MEMBER, None)];
@@ -73,15 +83,48 @@ fn a_new_server_believes_an_unknown_server_only_if_it_leads() {
     assert_eq!(guard.receive(&received, Time(0)), Ok(false));
     assert_eq!(guard.founding_id(), None);
 
-    let body = Body::AppendEntries {
-        prev: LogId::ZERO,
-        entries: Vec::new(),
-        commit: Index(0),
-        round: Round::default(),
-    };
-    received.message = Some(Message { term: Term(1), body });
+    received.message = Some(heartbeat());
+    guard.note_sender(&received, Time(0));
     assert_eq!(guard.receive(&received, Time(0)), Ok(true));
     assert_eq!(guard.founding_id(), Some(THEIRS));
+}
+
+#[test]
+fn an_empty_server_waits_for_the_leader_of_a_cluster_that_remembers_it() {
+    let mut guard = guard(None);
+    guard.note_sender(&greeting(UNKNOWN, Some(OURS), WriteId::default()), Time(0));
+    assert!(!guard.is_waiting_for_leader(Time(0)));
+
+    let accusation = greeting(UNKNOWN, Some(OURS), LOST);
+    for now in [Time(100), Time(5000)] {
+        guard.note_sender(&accusation, now);
+        assert!(guard.is_waiting_for_leader(now));
+    }
+    assert!(!guard.is_waiting_for_leader(Time(5100)), "a stranger must not keep a new cluster from starting");
+
+    guard.note_sender(&Received { message: Some(heartbeat()), ..accusation.clone() }, Time(5100));
+    assert!(guard.receive(&accusation, Time(5100)).is_err());
+}
+
+#[test]
+fn a_server_of_a_cluster_that_was_never_founded_accuses_no_namesake() {
+    let disk = MemoryDisk::default();
+    let (mut wal, guard) = start(&disk, 10);
+    let mut guard = guard.unwrap();
+    let mut from_old_member = greeting(MEMBER, None, WriteId::default());
+    from_old_member.header.claims.last = LOST;
+    guard.receive(&from_old_member, Time(0)).unwrap();
+    wal.write_with(&[], &guard.begin_write(false)).unwrap();
+
+    let (mut wal, guard) = start(&disk, 11);
+    let mut guard = guard.unwrap();
+    assert_eq!(guard.send(MEMBER, Time(0)).of_receiver, LOST);
+    guard.receive(&greeting(REMOVED, Some(OURS), WriteId::default()), Time(0)).unwrap();
+    assert_eq!(guard.send(MEMBER, Time(0)).of_receiver, WriteId::default());
+
+    wal.write_with(&[], &guard.begin_write(false)).unwrap();
+    let mut restarted = start(&disk, 12).1.unwrap();
+    assert_eq!(restarted.send(MEMBER, Time(0)).of_receiver, WriteId::default());
 }
 
 #[test]

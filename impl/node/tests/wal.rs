@@ -530,10 +530,10 @@ fn a_directory_with_other_files_is_refused() {
 fn another_format_is_refused() {
     let (disk, _) = written();
     let name = disk.names().unwrap().remove(0);
-    for format in [4, 6] {
+    for format in [5, 7] {
         let opened = open(&disk.with_changed_file(&name, |bytes| bytes[8] = format));
         assert!(
-            matches!(opened, Err(OpenError::Format { found, known: 5, .. }) if found == u32::from(format))
+            matches!(opened, Err(OpenError::Format { found, known: 6, .. }) if found == u32::from(format))
         );
     }
 }

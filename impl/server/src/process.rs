@@ -46,6 +46,7 @@ use std::sync::{Arc, Weak};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use raftlab_core::{Config, DiskIo, LogId, Message, NodeId, Span, Time};
 use raftlab_node::amnesia::{Amnesia, AmnesiaGuard};
 use raftlab_node::chaos::{ChaosRequest, DiskFault, FaultCounters};
@@ -55,7 +56,7 @@ use raftlab_node::event::EventKind;
 use raftlab_node::journal::Journal;
 use raftlab_node::kv::FoundingId;
 use raftlab_node::node::{Node, Observer, Reply, Request, Settings};
-use raftlab_node::peers::{Address, Peers, server_name};
+use raftlab_node::peers::{Address, AddressBook, Peers, server_name};
 use raftlab_node::quota::Quota;
 use raftlab_node::snapshots::{self, JobError, SnapshotInput};
 use raftlab_node::status::Status;
@@ -138,6 +139,7 @@ pub struct Handle {
     inputs: Inputs,
     shared: Arc<Shared>,
     known: KnownPeers,
+    book: Arc<Mutex<AddressBook>>,
     /// The socket must close when the server ends, even if a handle remains.
     port: Weak<Port>,
     /// Key from which the token for fault injection is derived; `None` if faults cannot be injected.
@@ -280,6 +282,7 @@ impl Process {
         let (snapshots, snapshot_threads) = SnapshotThreads::start(&snapshot_disk, &port, &inputs);
         threads.extend(snapshot_threads);
         let (known, weak_port) = (Arc::clone(&port.known), Arc::downgrade(&port));
+        let book = Arc::clone(&port.book);
         let core = Core {
             node,
             disk,
@@ -297,7 +300,7 @@ impl Process {
         };
         let core = thread::spawn(move || core.run(inbox));
         let fault_key = chaos.then_some(key);
-        let handle = Handle { inputs, shared, known, port: weak_port, fault_key };
+        let handle = Handle { inputs, shared, known, book, port: weak_port, fault_key };
         Ok(Process { handle, recovery, core, threads })
     }
 
@@ -437,6 +440,11 @@ impl Handle {
     /// Returns all known addresses.
     pub fn addresses(&self) -> Peers {
         self.known.read().clone()
+    }
+
+    /// Returns the known addresses by their source.
+    pub fn address_book(&self) -> AddressBook {
+        self.book.lock().clone()
     }
 
     /// Returns the founding id of the cluster, if the server has learned it.

@@ -23,7 +23,7 @@ use std::time::Duration;
 use clap::Parser;
 use raftlab_core::{NodeId, Term};
 use raftlab_node::event::EventKind;
-use raftlab_node::peers::Peers;
+use raftlab_node::peers::AddressBook;
 use raftlab_node::wire::cluster_id;
 use raftlab_units::{Failure, exit};
 use tokio::signal::unix::{SignalKind, signal};
@@ -100,7 +100,7 @@ fn run(flags: &Flags, arguments: &[OsString]) -> Result<(), Failure> {
     let process = match Process::start(options) {
         Ok(process) => process,
         Err(error) if error.is_loss() => {
-            return Err(remedies.add_replacement(error.into(), &Peers::default()));
+            return Err(remedies.add_replacement(error.into(), &AddressBook::default()));
         }
         Err(error) => return Err(error.into()),
     };
@@ -111,7 +111,7 @@ fn run(flags: &Flags, arguments: &[OsString]) -> Result<(), Failure> {
     );
     let _ = server_cell.set(process.handle().clone());
     let handle = process.handle().clone();
-    watch::spawn(handle.clone(), remedies.clone());
+    watch::spawn(handle.clone(), remedies.clone(), flags.log_format);
     let app = App { handle: handle.clone(), cluster, access };
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(flags.http_threads)
@@ -127,7 +127,7 @@ fn run(flags: &Flags, arguments: &[OsString]) -> Result<(), Failure> {
     runtime.shutdown_background();
 
     match end {
-        Err(error) if error.is_loss() => Err(remedies.add_replacement(error.into(), &handle.addresses())),
+        Err(error) if error.is_loss() => Err(remedies.add_replacement(error.into(), &handle.address_book())),
         end => Ok(end?),
     }
 }

@@ -73,7 +73,7 @@ fn a_server_of_another_version_is_refused_with_a_log_message() {
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
     (0..100).for_each(|_| _ = socket.send_to(&datagram, cluster.peers[0]).unwrap());
     wait_until_dropped(&cluster, 0, "other_version");
-    let message = "n2 uses version 1 of the wire format, and this server uses version 5";
+    let message = "n2 uses version 1 of the wire format, and this server uses version 6";
     assert_eq!(cluster.log(0).matches(message).count(), 1, "{}", cluster.log(0));
 }
 

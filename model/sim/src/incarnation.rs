@@ -223,6 +223,7 @@ impl Incarnation {
     pub fn accept(&mut self, received: Received, local: Time) -> Option<Input> {
         let from = received.from;
         self.known.insert(from, address_of(from));
+        self.host.amnesia.note_sender(&received, local);
         let checked =
             if self.bugs.trusts_disks() { Ok(true) } else { self.host.amnesia.receive(&received, local) };
         match checked {

@@ -91,9 +91,13 @@ impl Cluster {
 fn recover_as_logged(shell: &mut Shell, survivor: &str) {
     shell.expect_log(survivor, "4. Start each server with the command");
     let steps = shell.expect_log(survivor, "1. Stop all servers");
+    follow_recovery(shell, &steps);
+}
+
+fn follow_recovery(shell: &mut Shell, steps: &str) {
     shell.kill_all();
 
-    let commands = commands_in(&steps);
+    let commands = commands_in(steps);
     shell.run(&commands[0]);
     let starts: Vec<String> = commands[1..].iter().map(|restore| shell.run(restore)).collect();
     for (at, start) in starts.iter().enumerate() {
@@ -136,7 +140,7 @@ fn empty_servers_that_start_first_do_not_touch_the_survivor() {
     cluster.start(&mut shell, &[1, 2]);
     let other_data = cluster.fill("of the empty servers", &[1, 2]);
     cluster.start(&mut shell, &[3]);
-    shell.expect_log("data-n1", "they have formed a new, empty cluster");
+    shell.expect_log("data-n1", "have formed a new, empty cluster");
     shell.expect_log("data-n3", "no majority");
     cluster.machines[0].expect_data(&other_data);
 
@@ -189,6 +193,74 @@ fn a_server_that_has_lost_its_data_is_replaced() {
         shell.kill("data-n1");
         cluster.fill("later", &[2, 3]);
     }
+}
+
+#[test]
+fn a_wiped_founder_is_stopped_by_the_servers_that_joined_later() {
+    let mut shell = Shell::new("founder");
+    let cluster = Cluster { initial: 1, ..Cluster::of(3) };
+    cluster.start(&mut shell, &[1]);
+    cluster.add(&mut shell, 2);
+    cluster.add(&mut shell, 3);
+    cluster.fill("old", &[1, 2, 3]);
+    cluster.make_leader(&shell, 2);
+    let data = cluster.fill("acknowledged", &[1, 2, 3]);
+    shell.kill("data-n1");
+    shell.run("rm -r data/n1");
+
+    cluster.start(&mut shell, &[1]);
+    let refusal = shell.expect_refusal("data-n1");
+    shell.paste("replacement", &commands_in(&refusal));
+    cluster.expect_data(&data);
+}
+
+#[test]
+fn a_server_that_was_removed_while_it_was_down_advises_no_recovery() {
+    let mut shell = Shell::new("removed");
+    let cluster = Cluster::of(3);
+    cluster.start(&mut shell, &[1, 2, 3]);
+    cluster.fill("old", &[1, 2, 3]);
+    shell.kill("data-n3");
+    shell.run(&cluster.client("member remove n3"));
+    cluster.fill("acknowledged", &[1, 2]);
+
+    // Once a member is gone, too, the removed server still hears the other, and so a majority of what it takes for voters.
+    cluster.start(&mut shell, &[3]);
+    wait_for("n3", || cluster.machines[2].status());
+    shell.kill("data-n2");
+    shell.expect_log("data-n1", "no majority");
+    shell.run("sleep 1");
+    assert!(!shell.log("data-n3").contains("snapshot save"), "{}", shell.log("data-n3"));
+}
+
+#[test]
+fn the_steps_work_behind_proxies_and_with_a_log_in_json() {
+    let mut shell = Shell::new("proxies");
+    let cluster = Cluster::of(3);
+    let start = |shell: &mut Shell, number: usize| {
+        // Nothing listens there, which is as useless to the client as a proxy that demands TLS.
+        let proxy = cluster.machines[number - 1].http + 30_000;
+        let flags = format!("--advertise-http 127.0.0.1:{proxy} --log-format json");
+        shell.start(&cluster.job(number), &format!("{} {flags}", cluster.command(number)));
+    };
+    for number in 1..=3 {
+        start(&mut shell, number);
+    }
+    let data = cluster.fill("acknowledged", &[1, 2, 3]);
+    shell.kill("data-n3");
+    shell.run("rm -r data/n3");
+
+    start(&mut shell, 3);
+    let refusal = shell.expect_refusal("data-n3");
+    shell.paste("replacement", &commands_in(&refusal));
+    cluster.expect_data(&data);
+
+    shell.kill("replacement");
+    shell.kill("data-n2");
+    shell.expect_log("data-n1", "recovery.txt says what to do");
+    let steps = fs::read_to_string(shell.dir.join("data/n1/recovery.txt")).unwrap();
+    follow_recovery(&mut shell, &steps);
+    cluster.expect_data(&data);
 }
 
 #[test]
@@ -272,7 +344,7 @@ fn a_restored_server_starts_with_the_backup_or_not_at_all() {
     let (start, start_with_wal_dir) = (start.trim(), start_with_wal_dir.trim());
     let mistakes = [
         (format!("{start} --wal-dir empty"), "Remove --wal-dir"),
-        (format!("{start} --wal-dir wal-data/n1"), "Remove --wal-dir"),
+        (format!("{start} --wal-dir wal-data/n1"), "cluster"),
         (format!("{start} --data-dir mistyped"), "does not contain that backup"),
         (format!("{start_with_wal_dir} --wal-dir unmounted"), "does not contain that backup"),
         (format!("{} --data-dir restored-2", cluster.command(1)), "add this flag: --initial-cluster-token"),
@@ -281,6 +353,13 @@ fn a_restored_server_starts_with_the_backup_or_not_at_all() {
         shell.start("mistake", &mistake);
         let refusal = shell.expect_refusal("mistake");
         assert!(refusal.contains(advice), "{mistake}\n{refusal}");
+    }
+
+    for refused in [
+        format!("{restore} --data-dir restored-3 -- --wal-dir wal-3"),
+        "raftlab client snapshot save wal-2/lock --data-dir wal-2".into(),
+    ] {
+        assert_eq!(shell.try_run(&refused).status.code(), Some(2), "{refused}");
     }
 
     for start in [start, start_with_wal_dir] {
@@ -366,7 +445,14 @@ fn one_server_moves_and_its_old_machine_boots_again() {
 
     before.start(&mut shell, &[2]);
     shell.expect_refusal("data-n2");
-    after.fill("n2 still counts", &[1, 2]);
+    let data = after.fill("n2 still counts", &[1, 2]);
+
+    // The flags of n1 still have the old address of n2, but its steps must not.
+    shell.kill_all();
+    before.start(&mut shell, &[1]);
+    recover_as_logged(&mut shell, "data-n1");
+    assert!(!shell.log("data-n1").contains(&format!("n2=127.0.0.1:{}", before.machines[1].peer)));
+    after.expect_data(&data);
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! `snapshot`: a backup of the store, and a new cluster from it.
 
-use std::fs::{self, File};
+use std::fs::{self, DirEntry, File};
 use std::io::{self, BufReader, ErrorKind, Write};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{self, Path, PathBuf};
@@ -10,7 +10,7 @@ use raftlab_node::backup::{self, Salvaged};
 use raftlab_node::disk::{Directory, create_durably, replace_file, sync_parent};
 use raftlab_node::kv::{RestoreError, Store};
 use raftlab_node::peers::Address;
-use raftlab_node::wal::Identity;
+use raftlab_node::wal::{Identity, is_new};
 use raftlab_node::wire::cluster_id;
 use raftlab_units::Failure;
 use raftlab_units::shell::ShellCommand;
@@ -23,6 +23,7 @@ use crate::client::Reason;
 impl Context<'_> {
     /// Saves a snapshot. The file gets its name only when it is complete and valid.
     pub async fn save_snapshot(&mut self, file: &Path) -> Result<(), Failure> {
+        check_outside_log(file)?;
         let temporary = temporary_name(file);
         let saved = self.download(&temporary).await.and_then(|bytes| {
             let (store, _) = read(&temporary, "the server sent an invalid snapshot, which was not saved")?;
@@ -52,6 +53,7 @@ impl Context<'_> {
 
     /// Saves a snapshot from the log of a stopped server, which is in `dir`.
     pub fn salvage_snapshot(&mut self, file: &Path, dir: &Path) -> Result<(), Failure> {
+        check_outside_log(file)?;
         let Salvaged { store, refusal } = backup::from_log(&wal::open(dir)?).map_err(|error| {
             Failure::data(format!("no snapshot was saved from {}: {error}", dir.display()))
         })?;
@@ -80,6 +82,7 @@ impl Context<'_> {
         let address = initial_cluster.get(*name).ok_or_else(|| {
             Failure::usage(format!("--name {name} is not in --initial-cluster {initial_cluster}: add it"))
         })?;
+        check_server_flags(&args.server_flags)?;
         check_empty("--data-dir", data_dir)?;
         if let Some(wal_dir) = wal_dir {
             check_empty("--wal-dir", wal_dir)?;
@@ -147,9 +150,44 @@ fn read(path: &Path, consequence: &str) -> Result<(Store, [u8; 4]), Failure> {
     })
 }
 
+/// Refuses a file in a directory with a server's log, where it could replace a part of that log.
+fn check_outside_log(file: &Path) -> Result<(), Failure> {
+    let absolute = path::absolute(file).map_err(|error| Failure::at(file, &error))?;
+    let Some(dir) = absolute.parent() else { return Ok(()) };
+    let has_log = Directory::open_unlocked(dir).and_then(|disk| is_new(&disk)).is_ok_and(|is_new| !is_new);
+    if has_log {
+        return Err(Failure::usage(format!(
+            "{} contains the log of a server: save the snapshot somewhere else",
+            dir.display()
+        )));
+    }
+    Ok(())
+}
+
+/// Refuses flags for the server that would contradict the restore.
+fn check_server_flags(words: &[String]) -> Result<(), Failure> {
+    for word in words {
+        let flag = word.split_once('=').map_or(word.as_str(), |(flag, _)| flag);
+        match flag {
+            "--name" | "--data-dir" | "--wal-dir" | "--initial-cluster" => {
+                return Err(Failure::usage(format!("the restore needs to know {flag}: put it before `--`")));
+            }
+            "--initial-cluster-token" | "--initial-cluster-state" => {
+                return Err(Failure::usage(format!(
+                    "a restore starts a new cluster with its own token: remove {flag}"
+                )));
+            }
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+/// Refuses a directory that has any content, apart from what a new file system has.
 fn check_empty(flag: &str, dir: &Path) -> Result<(), Failure> {
-    let first: io::Result<_> = fs::read_dir(dir).map(|mut entries| entries.next());
-    match first {
+    let is_content =
+        |entry: &io::Result<DirEntry>| !entry.as_ref().is_ok_and(|entry| entry.file_name() == "lost+found");
+    match fs::read_dir(dir).map(|mut entries| entries.find(is_content)) {
         Ok(Some(_)) => Err(Failure::usage(format!(
             "{flag} {} is not empty: choose a new directory, or move this one away",
             dir.display()

@@ -56,7 +56,7 @@ pub enum OpenError {
     /// Data that had been synced is damaged.
     #[error(
         "{file} is damaged at byte {offset}, in record {record}: {what}. Acknowledged data may be lost: \
-         replace the disk, remove this server from the cluster, and add it under a new name"
+         check the disk, and replace this server or restore a backup"
     )]
     Damaged {
         /// Name of the file.
@@ -70,8 +70,8 @@ pub enum OpenError {
     },
     /// A file that the log needs is missing.
     #[error(
-        "{0} is missing. Acknowledged data may be lost: restore the file, or remove this server from the cluster \
-         and add it under a new name"
+        "{0} is missing. Acknowledged data may be lost: put the file back, or else replace this server or \
+         restore a backup"
     )]
     Missing(String),
     /// A record is intact, but contradicts the ones before it.

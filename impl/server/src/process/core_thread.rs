@@ -92,21 +92,34 @@ impl Core {
                 }
                 self.handle(input)?;
             }
-            self.node.wake(self.now());
+            if !self.is_waiting_for_leader() {
+                self.node.wake(self.now());
+            }
             if self.node.raft().is_leader() {
                 self.node.record_addresses(self.now(), &self.port.announced());
             }
             self.carry_out()?;
+            self.check_founding_id()?;
             self.greet_members();
             self.publish_if_due();
         }
     }
 
+    /// Returns whether the timers rest, because this server may have lost its directory.
+    fn is_waiting_for_leader(&self) -> bool {
+        self.node.store().founding_id().is_none() && self.shared.amnesia().is_waiting_for_leader(self.real())
+    }
+
+    /// Tells the guard the founding id in the store. Fails if the guard has learned another one from a peer.
+    fn check_founding_id(&self) -> Result<(), EndError> {
+        let Some(stored) = self.node.store().founding_id() else { return Ok(()) };
+        let mut guard = self.shared.amnesia();
+        guard.set_founding_id(stored);
+        if guard.founding_id() == Some(stored) { Ok(()) } else { Err(EndError::OtherCluster) }
+    }
+
     /// Tells the guard who the members are, and greets those that are due.
     fn greet_members(&mut self) {
-        if let Some(founding_id) = self.node.store().founding_id() {
-            self.shared.amnesia().set_founding_id(founding_id);
-        }
         let raft = self.node.raft();
         if raft.is_removed() {
             return;
@@ -174,6 +187,9 @@ impl Core {
     }
 
     fn wait_time(&self) -> Duration {
+        if self.is_waiting_for_leader() {
+            return WAIT_MAX;
+        }
         let due = self.node.next_due().and_then(|due| self.clock.until(due, self.real()));
         due.map_or(WAIT_MAX, |span| Duration::from_micros(span.0).min(WAIT_MAX))
     }

@@ -65,7 +65,7 @@ pub enum StartError {
         /// Data directory of the server.
         data_dir: PathBuf,
     },
-    /// The data directory has a log, but `--wal-dir` names another directory.
+    /// The data directory has a log, but `--wal-dir` names a directory without one.
     #[error(
         "--wal-dir is {}, but this server has a log in {}, which it would ignore. Remove --wal-dir, or move that log \
          there",
@@ -121,8 +121,11 @@ fn explain_loss(proof: &Amnesia) -> String {
          and it will never start from this directory again. If it has run like this for\n\
          a while, acknowledged writes may already be lost.\n\n\
          If its disk is not mounted, mount it and start {server} again.\n\
-         If {server} has moved, and this is its old machine, leave this server off.",
-        server = proof.server
+         If {server} has moved, and this is its old machine, leave this server off.\n\
+         If you meant to start or restore a new cluster, stop all servers of the old\n\
+         one, such as {witness}, and begin again with new directories.",
+        server = proof.server,
+        witness = proof.witness
     )
 }
 
@@ -188,6 +191,12 @@ pub enum EndError {
     /// A peer has proved that the log lacks writes that were synced.
     #[error("{}", explain_loss(.0))]
     Amnesia(Amnesia),
+    /// The log has another founding id than the cluster that this server has joined.
+    #[error(
+        "this server's log is left over from an earlier cluster with the same token, so its data is of no use to \
+         this one"
+    )]
+    OtherCluster,
     /// The journal cannot be written. The server must stop, because nothing may leave that is not recorded.
     #[error("cannot write the journal: {0}. Free some space or check the disk, or remove --record")]
     Journal(io::Error),
@@ -199,7 +208,10 @@ pub enum EndError {
 impl EndError {
     /// Returns whether the server's data may be gone for good, so that it has to be replaced.
     pub fn is_loss(&self) -> bool {
-        matches!(self, EndError::Amnesia(_) | EndError::Snapshot(JobError::Damaged(_)))
+        matches!(
+            self,
+            EndError::Amnesia(_) | EndError::OtherCluster | EndError::Snapshot(JobError::Damaged(_))
+        )
     }
 }
 
@@ -210,7 +222,7 @@ impl From<EndError> for Failure {
             | EndError::Disk(_)
             | EndError::Journal(_)
             | EndError::Snapshot(JobError::Disk(_)) => Failure::io,
-            EndError::Snapshot(_) | EndError::Amnesia(..) => Failure::data,
+            EndError::Snapshot(_) | EndError::Amnesia(..) | EndError::OtherCluster => Failure::data,
             EndError::Panic => Failure::internal,
         };
         failure(error.to_string())

@@ -42,7 +42,8 @@ pub fn check(data_dir: &Path, config: &Config, allow_others: bool) -> Result<(),
 ///
 /// # Errors
 ///
-/// Returns an error if the directory was restored for another token, or has a log although `--wal-dir` names another one.
+/// Returns an error if the directory was restored for another token, or has a log although `--wal-dir` names a
+/// directory without one.
 pub fn check_directories(options: &Options) -> Result<(), StartError> {
     let data_dir = options.data_dir.clone();
     let token_file = data_dir.join(backup::TOKEN_FILE);
@@ -59,8 +60,9 @@ pub fn check_directories(options: &Options) -> Result<(), StartError> {
     let inner = data_dir.join("log");
     let has_inner_log =
         Directory::open_unlocked(&inner).and_then(|disk| wal::is_new(&disk)).is_ok_and(|is_new| !is_new);
-    let is_elsewhere = fs::canonicalize(options.log_dir()).ok() != fs::canonicalize(&inner).ok();
-    if has_inner_log && is_elsewhere {
+    let would_start_anew = Directory::open_unlocked(&options.log_dir())
+        .map_or(true, |disk| wal::is_new(&disk).is_ok_and(|is_new| is_new));
+    if has_inner_log && would_start_anew {
         return Err(StartError::OtherLogDir { found: inner, given: options.log_dir() });
     }
     Ok(())

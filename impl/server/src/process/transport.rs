@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex, RwLock};
-use raftlab_core::{LogId, Message, NodeId, Span, Time};
+use raftlab_core::{LogId, Message, NodeId, Span, Standing, Time};
 use raftlab_node::chaos::Delivery;
 use raftlab_node::peers::{Address, AddressBook, HostPort, Peers};
 use raftlab_node::queue::Queue;
@@ -46,7 +46,7 @@ pub struct Port {
     /// Addresses that this server advertises.
     pub address: Address,
     /// Addresses by their source. Locked before `known`.
-    book: Mutex<AddressBook>,
+    pub book: Arc<Mutex<AddressBook>>,
     /// Addresses in use: those that the book prefers, and the sources of datagrams from servers that it lacks.
     pub known: KnownPeers,
     pub contacts: Contacts,
@@ -63,8 +63,8 @@ pub struct Port {
 enum Datagram {
     /// Outgoing datagram: the receiver of its message (`None` for a greeting), its destination, and its bytes.
     Out(Option<NodeId>, SocketAddr, Vec<u8>),
-    /// Received datagram and its length.
-    In(Box<Received>, usize),
+    /// Received datagram, its source, and its length.
+    In(Box<Received>, SocketAddr, usize),
 }
 
 impl Port {
@@ -78,7 +78,7 @@ impl Port {
             mtu,
             address,
             is_lossy: AtomicBool::new(false),
-            book: Mutex::new(AddressBook { announced, ..AddressBook::default() }),
+            book: Arc::new(Mutex::new(AddressBook { announced, ..AddressBook::default() })),
             known: KnownPeers::default(),
             contacts: Contacts::default(),
             routes: RwLock::default(),
@@ -235,7 +235,9 @@ impl Port {
             drop(delayed);
             match datagram {
                 Datagram::Out(_, address, bytes) => _ = self.send_bytes(&bytes, address),
-                Datagram::In(received, bytes) => self.deliver(core, self.accept(*received, bytes)),
+                Datagram::In(received, source, bytes) => {
+                    self.deliver(core, self.accept(*received, source, bytes))
+                }
             }
         }
     }
@@ -257,7 +259,12 @@ impl Port {
                 return None;
             }
         };
-        if self.shared.amnesia().is_from_stranger(&received) {
+        let is_from_stranger = {
+            let mut guard = self.shared.amnesia();
+            guard.note_sender(&received, Time(self.shared.micros()));
+            guard.is_from_stranger(&received)
+        };
+        if is_from_stranger {
             self.shared.traffic.dropped(Dropped::OtherCluster);
             self.log_stranger(&received, source);
             return None;
@@ -273,9 +280,11 @@ impl Port {
             self.routes.write().entry(received.from).or_insert(source);
         }
         match self.shared.links.delivery(received.from, false, &self.shared.fired) {
-            Delivery::Immediate => return self.accept(received, bytes.len()),
+            Delivery::Immediate => return self.accept(received, source, bytes.len()),
             Delivery::Lost => {}
-            Delivery::Delayed(delays) => self.hold_back(&Datagram::In(received.into(), bytes.len()), delays),
+            Delivery::Delayed(delays) => {
+                self.hold_back(&Datagram::In(received.into(), source, bytes.len()), delays)
+            }
         }
         None
     }
@@ -283,7 +292,7 @@ impl Port {
     /// Returns the message of a datagram, or its proof that this server has lost data. Returns `None` for a replay, for
     /// a greeting, for a sender that may have lost data, and for a datagram to another incarnation of this server,
     /// which is answered with a greeting.
-    fn accept(self: &Arc<Port>, received: Received, bytes: usize) -> Option<Input> {
+    fn accept(self: &Arc<Port>, received: Received, source: SocketAddr, bytes: usize) -> Option<Input> {
         if !self.shared.amnesia().is_from_intact_log(&received) {
             return self.challenge(&received);
         }
@@ -294,7 +303,7 @@ impl Port {
             traffic.dropped(Dropped::Replayed);
             return None;
         }
-        self.note_address(&received);
+        self.note_address(&received, source);
 
         let from = received.from;
         if received.header.receiver_incarnation != self.codec.incarnation() {
@@ -318,6 +327,7 @@ impl Port {
             Ok(true) => {
                 if let Some(announcement) = &received.announcement {
                     self.contacts.note_greeting(from, announcement.last, now);
+                    self.answer_former_member(&received, now);
                 }
                 Some(Input::Message(from, received.message?))
             }
@@ -326,6 +336,17 @@ impl Port {
                 None
             }
             Err(proof) => Some(Input::Amnesia(proof)),
+        }
+    }
+
+    /// Answers the greeting of a server that does not know that it was removed. It would otherwise take the members for
+    /// lost, and advise a recovery from its outdated log.
+    fn answer_former_member(&self, received: &Received, now: u64) {
+        let status = self.shared.status();
+        let is_member = |server| status.membership.standing(server) != Standing::NonMember;
+        let is_former = is_member(status.server) && !is_member(received.from);
+        if is_former && self.contacts.may_answer(received.from, status.timing.election().0 / 2, now) {
+            self.greet(received.from);
         }
     }
 
@@ -353,7 +374,7 @@ impl Port {
     }
 
     /// Uses the address that a greeting announces, unless its sender has yet to join this server's cluster.
-    fn note_address(self: &Arc<Port>, received: &Received) {
+    fn note_address(self: &Arc<Port>, received: &Received, source: SocketAddr) {
         let Some(Announcement { address, .. }) = &received.announcement else { return };
         let from = received.from;
         let ours = self.shared.amnesia().founding_id();
@@ -363,14 +384,32 @@ impl Port {
             return;
         }
 
+        // Only the port tells: a machine with several addresses may send from another one than it announces.
+        let is_relayed = source.port() != address.peer.port();
         let listed = self.book.lock().listed.get(from);
         if let Some(listed) = listed.filter(|listed| listed.peer != address.peer) {
-            info!(
-                "{from} is at {}, although --initial-cluster has it at {}: update the flag",
-                address.peer, listed.peer
-            );
+            let announced = &address.peer;
+            let listed = &listed.peer;
+            if is_relayed {
+                info!(
+                    "{from} announces {announced}, but sends from {source}, so this server keeps sending to {listed}. If \
+                     {from} has moved, update --initial-cluster"
+                );
+            } else {
+                info!(
+                    "{from} is at {announced}, although --initial-cluster has it at {listed}: update its address there"
+                );
+            }
         }
-        self.update_addresses(|book| book.announced.insert(from, address.clone()));
+
+        self.update_addresses(|book| {
+            book.announced.insert(from, address.clone());
+            if is_relayed {
+                book.relayed.insert(from);
+            } else {
+                book.relayed.remove(&from);
+            }
+        });
     }
 
     /// Logs why datagrams of a server from another cluster are ignored, at most once a minute.
@@ -382,14 +421,16 @@ impl Port {
 
         if self.shared.amnesia().founding_id().is_some() {
             warn!(
-                "ignoring {from} at {source}: it has this cluster's token and key, but belongs to another cluster. If it \
-                 is left over from an earlier cluster, stop it. If servers were started on empty disks by mistake, they \
-                 have formed a new, empty cluster: stop them, and keep the directories of the others, which have the data"
+                "ignoring {from} at {source}: it has this cluster's token and key, but belongs to another cluster. Either \
+                 it is left over from an earlier cluster, or servers were started on empty disks and have formed a new, \
+                 empty cluster, which may be this one. Compare `founding_id` and `keys` in /status of all servers, and \
+                 stop those that lack your data. Delete no directory"
             );
         } else {
             warn!(
                 "ignoring {from} at {source}: it belongs to a cluster that has run before, and --initial-cluster does \
-                 not list it. If it is left over from an earlier cluster, stop it"
+                 not list it. If it is left over from an earlier cluster, stop it. If this server has lost its directory, \
+                 stop this one at once: it is about to form a new, empty cluster"
             );
         }
     }

@@ -2,7 +2,7 @@
 //!
 //! None of them removes or changes a directory that exists, so a remedy that was not needed destroys nothing.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::fmt::Write;
 use std::fs;
@@ -10,14 +10,18 @@ use std::net::SocketAddr;
 use std::path::{self, Path, PathBuf};
 
 use raftlab_core::NodeId;
-use raftlab_node::peers::{Address, Peers};
+use raftlab_node::peers::{Address, AddressBook, Peers};
 use raftlab_units::Failure;
 use raftlab_units::shell::ShellCommand;
+use serde::{Deserialize, Serialize};
 
 use crate::process::Options;
 
 /// Name of the file in the data directory that lists the last known addresses. Only the remedies read it.
 const ADDRESSES_FILE: &str = "addresses.json";
+
+/// Name of the file in the data directory that has the steps of a recovery, if the log is JSON.
+const RECOVERY_FILE: &str = "recovery.txt";
 
 /// Difference between the name of a lost server and that of its replacement: n2 becomes n102. The lost server cannot know
 /// which names are free, and two lost servers must not choose the same one.
@@ -41,6 +45,15 @@ const REPLACED_FLAGS: [&str; 12] = [
 
 /// Flags without a value that must not carry over.
 const DROPPED_SWITCHES: [&str; 2] = ["--until-stdin-closes", "--unsafe-initial-cluster"];
+
+/// Contents of [`ADDRESSES_FILE`].
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct SavedAddresses {
+    /// Value of `--initial-cluster` when the file was written.
+    listed: Peers,
+    /// Address at which each server was last known to be.
+    latest: Peers,
+}
 
 /// A cluster of which this server hears no majority.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -87,25 +100,39 @@ impl Remedies {
     }
 
     /// Saves addresses for a later start that fails before it hears from anyone. Without them, its remedy is less complete.
-    pub fn save_addresses(&self, addresses: &Peers) {
-        let json = serde_json::to_string(&self.with_saved(addresses)).unwrap_or_default();
+    pub fn save_addresses(&self, book: &AddressBook) {
+        let saved = SavedAddresses { listed: self.listed.clone(), latest: self.latest_addresses(book) };
+        let json = serde_json::to_string(&saved).unwrap_or_default();
         let _ = fs::write(self.data_dir.join(ADDRESSES_FILE), json);
     }
 
-    /// Returns `addresses`, and what the flags and earlier starts know besides.
-    fn with_saved(&self, addresses: &Peers) -> Peers {
-        let saved = fs::read_to_string(self.data_dir.join(ADDRESSES_FILE)).unwrap_or_default();
-        let mut all: Peers = serde_json::from_str(&saved).unwrap_or_default();
-        all.extend(&self.listed);
-        all.extend(addresses);
-        all
+    /// Returns the address at which each server was last known to be, in this start or an earlier one.
+    fn latest_addresses(&self, book: &AddressBook) -> Peers {
+        let json = fs::read_to_string(self.data_dir.join(ADDRESSES_FILE)).unwrap_or_default();
+        let saved: SavedAddresses = serde_json::from_str(&json).unwrap_or_default();
+
+        // A flag is newer than the saved address only if the operator has changed it since.
+        let is_changed =
+            |(server, address): &(NodeId, Address)| saved.listed.get(*server).as_ref() != Some(address);
+        let changed_flags: Peers = self.listed.iter().filter(is_changed).collect();
+
+        let mut latest = book.logged.clone();
+        latest.extend(&saved.latest);
+        latest.extend(&changed_flags);
+        let current = book.current();
+        for server in book.announced.names() {
+            if let Some(address) = current.get(server) {
+                latest.insert(server, address);
+            }
+        }
+        latest
     }
 
     /// Returns the other servers that this one knows, one for each peer address.
-    fn others(&self, addresses: &Peers) -> Peers {
+    fn others(&self, book: &AddressBook) -> Peers {
         // A replacement takes over the address of a lost server, whose name is lower.
         let mut by_address = BTreeMap::new();
-        for (server, address) in self.with_saved(addresses).iter() {
+        for (server, address) in self.latest_addresses(book).iter() {
             if server != self.server && address.peer != self.address.peer {
                 by_address.insert(address.peer.clone(), (server, address));
             }
@@ -113,20 +140,61 @@ impl Remedies {
         by_address.into_values().collect()
     }
 
+    /// Returns whether clients reach this server through a proxy, which may demand TLS or a password.
+    fn is_behind_proxy(&self) -> bool {
+        match (&self.address.http, self.listen_http) {
+            (Some(advertised), Some(listening)) => advertised.port() != listening.port(),
+            _ => false,
+        }
+    }
+
+    /// Returns the address on which the server at `theirs` listens for clients, if it is set up like this one.
+    fn listen_http_like_ours(&self, theirs: &Address) -> Option<SocketAddr> {
+        let ours = self.listen_http?;
+        let Some(advertised) = &theirs.http else {
+            // A loopback address is not advertised to other machines.
+            return (!theirs.peer.is_loopback() && ours.ip().is_loopback()).then_some(ours);
+        };
+
+        if let Some(our_proxy) = self.address.http.as_ref().filter(|_| self.is_behind_proxy()) {
+            let is_on_our_host = theirs.peer.clone().with_port(self.address.peer.port()) == self.address.peer;
+            if !is_on_our_host {
+                return Some(ours);
+            }
+            // Servers that share a machine differ in their own ports as they do in those of their proxies.
+            let port = ours.port().wrapping_add(advertised.port()).wrapping_sub(our_proxy.port());
+            return Some(SocketAddr::new(ours.ip(), port));
+        }
+        let on_their_interface = advertised.socket_addr().filter(|_| !ours.ip().is_unspecified());
+        Some(on_their_interface.unwrap_or(SocketAddr::new(ours.ip(), advertised.port())))
+    }
+
+    /// Returns the client addresses of `others` that `raftlab client` can use. Behind proxies, these are their own ports.
+    fn endpoints(&self, others: &Peers) -> Vec<String> {
+        let mut endpoints = BTreeSet::new();
+        for (_, address) in others.iter() {
+            if self.is_behind_proxy() {
+                endpoints.extend(self.listen_http_like_ours(&address).map(|http| http.to_string()));
+            } else {
+                endpoints.extend(address.http.map(|http| http.to_string()));
+            }
+        }
+        endpoints.into_iter().collect()
+    }
+
     /// Appends to `failure` the steps that replace this server by an empty one under a new name.
-    pub fn add_replacement(&self, mut failure: Failure, addresses: &Peers) -> Failure {
-        self.save_addresses(addresses);
+    pub fn add_replacement(&self, mut failure: Failure, book: &AddressBook) -> Failure {
+        self.save_addresses(book);
         let old = self.server;
         let new = NodeId(old.0.saturating_add(NAME_STEP));
-        let others = self.others(addresses);
+        let others = self.others(book);
         if others.names().next().is_none() {
             failure.message +=
                 "\n\nIf its data is lost: this server knows no other. Restore the cluster from a backup.";
             return failure;
         }
 
-        let endpoints: Vec<String> =
-            others.iter().filter_map(|(_, address)| Some(address.http?.to_string())).collect();
+        let endpoints = self.endpoints(&others);
         let mut remove = ShellCommand::new("raftlab client member remove").word(old);
         let mut add =
             ShellCommand::new("raftlab client member add").word(new).flag("--peer", &self.address.peer);
@@ -138,6 +206,9 @@ impl Remedies {
             place = "\nThis server knows no client address of the others. Run steps 1 and 3 on the\n\
                      leader's machine, with RAFTLAB_ENDPOINTS set to its --listen-http.\n";
         } else {
+            if self.is_behind_proxy() {
+                place = "\nThe client cannot pass a proxy, so run steps 1 and 3 on the leader's machine.\n";
+            }
             remove = remove.flag("--endpoints", endpoints.join(","));
             add = add.flag("--endpoints", endpoints.join(","));
         }
@@ -174,7 +245,7 @@ impl Remedies {
     }
 
     /// Returns a warning about a lost majority, with the steps that continue as a new cluster from this server's log.
-    pub fn recovery(&self, lost: &LostMajority, addresses: &Peers) -> String {
+    pub fn recovery(&self, lost: &LostMajority, book: &AddressBook) -> String {
         let silent: Vec<String> = lost.silent.iter().map(NodeId::to_string).collect();
         let problem = format!(
             "no majority: {} hears nothing from {}.\n\
@@ -190,7 +261,7 @@ impl Remedies {
             );
         }
 
-        let addresses = self.with_saved(addresses);
+        let addresses = self.latest_addresses(book);
         let peer_address = |voter: &NodeId| Some((*voter, Address { http: None, ..addresses.get(*voter)? }));
         let members: Peers = lost.voters.iter().filter_map(peer_address).collect();
         let file = unused_beside(&self.data_dir, &format!("{}-backup", self.server));
@@ -204,7 +275,8 @@ impl Remedies {
 
         format!(
             "{problem}Only if their data is gone for good, continue as a new cluster. It will lack\n\
-             the writes that never reached {}.\n\
+             the writes that never reached {}, and the learners. Go on only if no other\n\
+             server has a leader: this one may have been cut off, or removed.\n\
              1. Stop all servers.\n\
              2. Save a backup from this server's log, and copy it to every machine.\n{}\n\
              3. Restore it for each server, on that server's machine.\n{}\n\
@@ -213,6 +285,17 @@ impl Remedies {
             save.indented(),
             restores.join("\n"),
         )
+    }
+
+    /// Writes the text of a recovery to a file, and returns a line that points to it. No command can be pasted from a log
+    /// in JSON. Returns the text itself if the file cannot be written.
+    pub fn move_to_file(&self, recovery: String) -> String {
+        let path = self.data_dir.join(RECOVERY_FILE);
+        if fs::write(&path, format!("{recovery}\n")).is_err() {
+            return recovery;
+        }
+        let problem = recovery.lines().next().unwrap_or_default();
+        format!("{problem} {} says what to do", path.display())
     }
 
     /// Returns the command that restores `file` for one of `members`. Other machines are taken to be laid out like this one.
@@ -236,23 +319,11 @@ impl Remedies {
 
     /// Appends the flags for the client address of another server, which listens in the same way as this one.
     fn with_client_address_like_ours(&self, command: ShellCommand, theirs: &Address) -> ShellCommand {
-        let Some(ours) = self.listen_http else { return command };
-        let is_behind_proxy =
-            self.address.http.as_ref().is_some_and(|advertised| advertised.port() != ours.port());
+        let Some(listen_http) = self.listen_http_like_ours(theirs) else { return command };
+        let command = command.flag("--listen-http", listen_http);
         match &theirs.http {
-            // A loopback address is not advertised to other machines.
-            None if !theirs.peer.is_loopback() && ours.ip().is_loopback() => {
-                command.flag("--listen-http", ours)
-            }
-            None => command,
-            Some(http) if is_behind_proxy => {
-                command.flag("--listen-http", ours).flag("--advertise-http", http)
-            }
-            Some(http) => {
-                let on_our_interface = SocketAddr::new(ours.ip(), http.port());
-                let own_ip = http.socket_addr().filter(|_| !ours.ip().is_unspecified());
-                command.flag("--listen-http", own_ip.unwrap_or(on_our_interface))
-            }
+            Some(proxy) if self.is_behind_proxy() => command.flag("--advertise-http", proxy),
+            _ => command,
         }
     }
 

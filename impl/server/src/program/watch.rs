@@ -4,9 +4,10 @@ use std::thread;
 use std::time::Duration;
 
 use raftlab_core::{LogId, NodeId, Span, Standing};
-use raftlab_node::peers::Peers;
+use raftlab_node::peers::AddressBook;
 use tracing::warn;
 
+use super::flags::LogFormat;
 use super::remedy::{LostMajority, Remedies};
 use crate::process::Handle;
 
@@ -20,19 +21,19 @@ const SILENCE_TIMEOUTS: u64 = 2;
 const PATIENCE_TIMEOUTS: u64 = 3;
 
 /// Starts the thread. It ends with the server.
-pub fn spawn(server: Handle, remedies: Remedies) {
-    thread::spawn(move || watch(&server, &remedies));
+pub fn spawn(server: Handle, remedies: Remedies, log_format: LogFormat) {
+    thread::spawn(move || watch(&server, &remedies, log_format));
 }
 
-fn watch(server: &Handle, remedies: &Remedies) {
+fn watch(server: &Handle, remedies: &Remedies, log_format: LogFormat) {
     let patience = Duration::from_micros(server.status().timing.election().0 * PATIENCE_TIMEOUTS);
-    let mut saved = Peers::default();
+    let mut saved = AddressBook::default();
     // Counted in rounds of this loop, so that the time for which the whole process was paused does not count.
     let mut waited = Duration::ZERO;
     let mut reported = None;
 
     while !server.shared().is_stopping() {
-        let addresses = server.addresses();
+        let addresses = server.address_book();
         if addresses != saved {
             remedies.save_addresses(&addresses);
             saved = addresses;
@@ -45,7 +46,11 @@ fn watch(server: &Handle, remedies: &Remedies) {
             }
             Some(_) if waited < patience => waited += INTERVAL,
             Some(lost) if reported.as_ref() != Some(&lost) => {
-                warn!("{}", remedies.recovery(&lost, &saved));
+                let recovery = remedies.recovery(&lost, &saved);
+                match log_format {
+                    LogFormat::Text => warn!("{recovery}"),
+                    LogFormat::Json => warn!("{}", remedies.move_to_file(recovery)),
+                }
                 reported = Some(lost);
             }
             Some(_) => {}

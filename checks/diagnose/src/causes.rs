@@ -19,12 +19,9 @@ use serde::Serialize;
 pub use self::messages::earlier;
 pub use self::network::FLAPS;
 pub use self::processes::silent;
-use crate::evidence::{Confidence, Evidence, STRONG};
+use crate::evidence::{Confidence, Evidence, STRONG, Sign};
 use crate::facts::{Data, Facts};
 use crate::table::{Cause, Step, TABLE};
-
-/// Number of lines up to which a log counts as an excerpt. A server writes more than that when it starts.
-const EXCERPT_LINES: u64 = 25;
 
 /// A function that collects evidence for and against a cause.
 type Examine = fn(&Facts, &mut Evidence);
@@ -62,7 +59,9 @@ const COMPARED: &[(&str, Examine)] = &[
     ("server-cut-off", messages::server_cut_off),
     ("unreachable", messages::unreachable),
     ("address-changed", messages::address_changed),
+    ("address-unusable", messages::address_unusable),
     ("stale-voters", messages::stale_voters),
+    ("slow-disk", messages::slow_disk),
     ("other-cluster", members::other_cluster),
 ];
 
@@ -137,13 +136,19 @@ fn explain_lost_majority(all: &mut [Assessment], facts: &Facts) {
 
 /// Strengthens the best of the possible causes if the input is only a few lines: a person chose them as the problem.
 fn trust_excerpt(all: &mut [Assessment], facts: &Facts) {
-    let is_excerpt =
-        facts.input.logs.iter().all(|log| log.last.number <= EXCERPT_LINES) && !facts.has_scrapes();
+    let is_excerpt = facts.is_excerpt();
+    let signs: Vec<String> =
+        all.iter().flat_map(|cause| &cause.evidence.pro).map(|sign| sign.text.clone()).collect();
     let best = all
         .iter_mut()
         .rev()
         .filter(|one| one.is_stated || one.is_named())
         .max_by_key(|it| it.evidence.score());
+
+    // A line that fits several causes does not choose between them.
+    let is_shared = |sign: &Sign| signs.iter().filter(|text| **text == sign.text).count() > 1;
+    let is_ambiguous = |evidence: &Evidence| evidence.pro.iter().filter(|sign| sign.weight >= STRONG).all(is_shared);
+    let best = best.filter(|best| best.evidence.contra.is_empty() && !is_ambiguous(&best.evidence));
     if let Some(one) = best.filter(|one| is_excerpt && one.evidence.confidence() == Confidence::Possible) {
         one.evidence.pro(STRONG, "no other known cause shows as clearly in this excerpt");
     }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Display, Formatter};
 
 use raftlab_observe::System;
+use raftlab_units::exit;
 use raftlab_units::format::duration;
 use serde::Serialize;
 
@@ -13,6 +14,8 @@ use crate::evidence::Confidence;
 use crate::facts::{Facts, grouped, listed, planned};
 use crate::impact::Impact;
 use crate::input::Input;
+use crate::input::logs::formats::Level;
+use crate::input::logs::origin::Origin;
 use crate::secrets::hide;
 use crate::symptoms::{Symptom, symptoms};
 use crate::table::{Step, StepKind};
@@ -23,11 +26,16 @@ const ERRORS_MAX: usize = 5;
 /// Number of lines of a section that are printed. The JSON has all.
 const LINES_MAX: usize = 20;
 
+const UNSUPPORTED: &str = "unsupported: this is not recognized as a log of etcd, Consul, Nomad, Vault or raftlab";
+
+const UNNAMED: &str =
+    "the system: no line shows it, so no commands are printed. Pass the log from the server's start on";
+
 /// Symptoms, impact and causes of an incident.
 #[derive(Debug, Serialize)]
 pub struct Diagnosis {
-    /// The system that the diagnosis is about.
-    pub system: System,
+    /// The system that the diagnosis is about. `None` if the data does not show that it is a supported one.
+    pub system: Option<System>,
     /// State of the cluster: healthy, or with an impact that is explained or not.
     pub health: Health,
     /// The result in one line: the named causes and their consequences, or that there are none.
@@ -36,6 +44,8 @@ pub struct Diagnosis {
     pub causes: Vec<Assessment>,
     /// Impact on users and operators. Empty if the cluster is healthy.
     pub impact: Vec<String>,
+    /// Faults that are near: a quota that is nearly used up, and certificates that expire soon.
+    pub warnings: Vec<String>,
     /// Planned work, such as a transfer of leadership or a rolling restart.
     pub planned: Vec<String>,
     /// Causes that the logs show, and that have ended.
@@ -72,6 +82,39 @@ pub enum Health {
     Explained,
     /// There is an impact, and the data does not show why.
     Undecided,
+    /// The data is the log of another system, or nothing in it shows a supported one. It is not judged.
+    Unsupported,
+}
+
+impl Health {
+    /// Returns the exit code of a program that reports this state. It is 0 only if no fault was seen.
+    pub fn exit_code(self) -> u8 {
+        match self {
+            Health::Healthy | Health::NoFault => exit::OK,
+            Health::Explained => 1 /*FAULT*/,
+            Health::Undecided => exit::INCOMPLETE,
+            Health::Unsupported => exit::DATA,
+        }
+    }
+
+    fn of(facts: &Facts, causes: &[Assessment], has_impact: bool) -> Health {
+        let is_stated = |least| causes.iter().any(|cause| cause.is_stated && cause.confidence >= least);
+        let origin = facts.input.origin;
+
+        if origin < Origin::Unnamed {
+            Health::Unsupported
+        } else if has_impact && causes[0].is_named() || is_stated(Confidence::Likely) {
+            Health::Explained
+        } else if !has_impact && facts.is_confirmed() {
+            Health::Healthy
+        } else if has_impact || is_stated(Confidence::Possible) {
+            Health::Undecided
+        } else if origin == Origin::Unnamed {
+            Health::Unsupported
+        } else {
+            Health::NoFault
+        }
+    }
 }
 
 impl Diagnosis {
@@ -79,27 +122,30 @@ impl Diagnosis {
     pub fn of(mut input: Input) -> Diagnosis {
         input.complete();
         let facts = Facts::of(input);
-        let Impact { impact, notes } = Impact::of(&facts);
-        let causes = assess(&facts, !impact.is_empty());
-        let is_stated = |least| causes.iter().any(|one| one.is_stated && one.confidence >= least);
-        let health = match (impact.is_empty(), causes[0].is_named()) {
-            (false, true) => Health::Explained,
-            _ if is_stated(Confidence::Likely) => Health::Explained,
-            (true, _) if facts.is_confirmed() => Health::Healthy,
-            (true, _) if !is_stated(Confidence::Possible) => Health::NoFault,
-            _ => Health::Undecided,
-        };
-        let ended = causes.iter().filter(|one| !one.is_stated).filter_map(|one| earlier(one.cause, &facts));
+        let Impact { impact, notes, earlier: mut ended } = Impact::of(&facts);
+        let mut causes = assess(&facts, !impact.is_empty());
+        let health = Health::of(&facts, &causes, !impact.is_empty());
+        if facts.input.checks.is_some() || !facts.has_scrapes() {
+            ended.extend(earlier(&causes, &facts));
+        }
+
+        // The repair of one system can destroy the data of another.
+        let is_supported = facts.input.origin == Origin::Supported;
+        if !is_supported {
+            causes.iter_mut().for_each(|cause| cause.next.clear());
+        }
+
         let fatal =
             facts.input.logs.iter().filter_map(|log| log.fatal.as_ref()).max_by_key(|line| line.moment);
         let checks = facts.input.checks.clone().unwrap_or_default();
         let mut diagnosis = Diagnosis {
-            system: facts.system,
+            system: is_supported.then_some(facts.system),
             health,
             conclusion: String::new(),
-            earlier: ended.filter(|_| facts.input.checks.is_some() || !facts.has_scrapes()).collect(),
+            earlier: ended,
             causes,
             impact,
+            warnings: warnings(&facts),
             planned: planned::work(&facts),
             notes,
             confirmed: checks.passed,
@@ -112,6 +158,10 @@ impl Diagnosis {
             observed_us: facts.span.us(),
         };
         diagnosis.conclusion = diagnosis.conclude();
+        if !is_supported && health != Health::Unsupported {
+            diagnosis.conclusion += ". The system is unknown, and may be unsupported";
+            diagnosis.unconfirmed.push(UNNAMED.into());
+        }
         diagnosis.hide(&facts.input.secrets);
         diagnosis
     }
@@ -138,6 +188,7 @@ impl Diagnosis {
             Health::NoFault if self.earlier.is_empty() => "no fault in this data",
             Health::NoFault => "no fault at the end of this data",
             Health::Undecided => "undecided: something is wrong, but the data does not show why",
+            Health::Unsupported => return UNSUPPORTED.into(),
             Health::Explained => {
                 let named: Vec<&Assessment> = self.named().collect();
                 let follows = |one: &&&Assessment| !one.follows_from.is_empty();
@@ -148,7 +199,8 @@ impl Diagnosis {
                 return format!("{}{}{therefore}{effects}", named[0], part("; also ", &others));
             }
         };
-        format!("{state}{}{}", part(". Earlier: ", &self.earlier), part(". Planned work: ", &self.planned))
+        let warnings = part(". Warning: ", &self.warnings);
+        format!("{state}{warnings}{}{}", part(". Earlier: ", &self.earlier), part(". Planned work: ", &self.planned))
     }
 
     /// Hides secrets in all that repeats the words of a server or of the user.
@@ -156,8 +208,10 @@ impl Diagnosis {
         let all = self.causes.iter_mut().map(|one| &mut one.evidence);
         let signs = all.flat_map(|evidence| evidence.pro.iter_mut().chain(&mut evidence.contra));
         let lists = [&mut self.notes, &mut self.unconfirmed, &mut self.missing, &mut self.read];
+        let lists = lists.into_iter().chain([&mut self.impact, &mut self.warnings, &mut self.earlier]);
         let errors = self.errors.iter_mut().map(|(_, line)| line).chain(&mut self.last_fatal);
-        for text in signs.map(|sign| &mut sign.text).chain(lists.into_iter().flatten()).chain(errors) {
+        let errors = errors.chain([&mut self.conclusion]);
+        for text in signs.map(|sign| &mut sign.text).chain(lists.flatten()).chain(errors) {
             *text = hide(text, secrets);
         }
     }
@@ -195,10 +249,21 @@ impl Diagnosis {
     }
 }
 
+/// Returns each warning once, after the servers that it is about.
+fn warnings(facts: &Facts) -> Vec<String> {
+    let groups = grouped(facts.input.warnings.iter().map(|warning| (&warning.text, &warning.server)));
+    let describe = |(text, servers): (&String, Vec<&String>)| match listed(servers) {
+        servers if servers.is_empty() => text.clone(),
+        servers => format!("at {servers}, {text}"),
+    };
+    groups.into_iter().map(describe).collect()
+}
+
 /// Returns the most frequent patterns of warnings and errors in all logs.
 fn errors(facts: &Facts) -> Vec<(u64, String)> {
     let mut sums = BTreeMap::new();
-    for (pattern, errors) in facts.input.logs.iter().flat_map(|log| &log.errors) {
+    let all = facts.input.logs.iter().flat_map(|log| &log.errors);
+    for (pattern, errors) in all.filter(|(_, errors)| errors.level < Level::Fatal) {
         sums.entry(pattern).or_insert((0, &errors.first)).0 += errors.count;
     }
     let mut sums: Vec<_> = sums.into_values().collect();
@@ -215,11 +280,12 @@ impl Display for Diagnosis {
         section(f, "not confirmed", &self.unconfirmed)?;
         section(f, "impact", &self.impact)?;
         if self.health == Health::Explained {
+            section(f, "warning", &self.warnings)?;
             section(f, "planned work", &self.planned)?;
             section(f, "earlier", &self.earlier)?;
         }
         section(f, if self.has_fault() { "also seen" } else { "without impact" }, &self.notes)?;
-        let is_open = matches!(self.health, Health::NoFault | Health::Undecided);
+        let is_open = matches!(self.health, Health::NoFault | Health::Undecided | Health::Unsupported);
         let is_quoted =
             |line: &String| self.causes[0].evidence.pro.iter().any(|it| it.text.starts_with(line));
         let fatal = self.last_fatal.iter().filter(|line| is_open || self.has_fault() && !is_quoted(line));

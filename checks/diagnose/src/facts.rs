@@ -8,6 +8,7 @@ pub mod network;
 pub mod planned;
 pub mod replication;
 pub mod server;
+pub mod troubles;
 
 use jiff::Timestamp;
 use raftlab_observe::roles::{self, Leadership};
@@ -28,6 +29,8 @@ const HEARTBEAT_US: u64 = 100_000;
 const RECENT_US: u64 = 60_000_000;
 /// Time before the first scrape from which on a message states a cause. Servers repeat those at long intervals.
 const STATED_US: u64 = 3_600_000_000;
+/// Number of lines up to which a log counts as an excerpt. A server writes more than that when it starts.
+const EXCERPT_LINES: u64 = 25;
 
 /// Facts about a cluster during the observed time.
 #[derive(Default)]
@@ -191,6 +194,11 @@ impl Facts {
     /// Returns whether the clients' results are known. Without them, a problem that is over may have done harm.
     pub fn sees_clients(&self) -> bool {
         !self.input.load.is_empty()
+    }
+
+    /// Returns whether the input is only a few lines of logs.
+    pub fn is_excerpt(&self) -> bool {
+        self.input.logs.iter().all(|log| log.last.number <= EXCERPT_LINES) && !self.has_scrapes()
     }
 
     /// Returns whether any server was scraped, with or without an answer.

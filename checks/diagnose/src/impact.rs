@@ -9,7 +9,9 @@ use raftlab_units::format::duration;
 use crate::causes::silent;
 use crate::facts::leaders::Reason;
 use crate::facts::server::SilenceEnd;
+use crate::facts::troubles::{RestartLoop, Trouble, restart_loops, troubles};
 use crate::facts::{Data, Facts, clocks, disk, listed, members, network, planned};
+use crate::input::logs::formats::Level;
 use crate::input::logs::log::Log;
 
 /// Minimum number of seconds with slow operations that counts as impact. A single one may be noise.
@@ -17,6 +19,9 @@ const SLOW_SECONDS_MIN: usize = 2;
 
 /// Minimum number of lines about a server that does not answer that counts as impact.
 const MISSES_MIN: usize = 3;
+
+/// Number of patterns of lines that are described. The others are counted.
+const TROUBLES_MAX: usize = 3;
 
 /// Clock drift that leases tolerate, as a fraction of the correct speed.
 const DRIFT: f64 = 0.1;
@@ -28,6 +33,8 @@ pub struct Impact {
     pub impact: Vec<String>,
     /// The other observations.
     pub notes: Vec<String>,
+    /// Trouble that has ended.
+    pub earlier: Vec<String>,
 }
 
 impl Impact {
@@ -40,6 +47,11 @@ impl Impact {
         impact.safety(facts);
         impact.checks(facts);
         impact.logs(facts);
+        // A recording has another clock than its logs, and shows what clients saw.
+        if !facts.input.is_recorded {
+            impact.restart_loops(facts);
+            impact.troubles(facts);
+        }
         impact
     }
 
@@ -170,21 +182,18 @@ impl Impact {
         }
     }
 
-    /// Adds fatal lines and errors from which a server did not recover, and contradicts a log that blames a fast disk.
+    /// Adds fatal lines and lost peers from which a server did not recover, and contradicts a log that blames a fast disk.
     fn logs(&mut self, facts: &Facts) {
         let has_metrics = facts.lacks(Data::Metrics).is_none();
-        for Log { server, fatal, error, recovered, .. } in
+        for Log { server, fatal, recovered, .. } in
             facts.input.logs.iter().filter(|_| !facts.is_confirmed())
         {
             let ended = fatal.as_ref().map(|line| line.moment).filter(|moment| Some(*moment) > *recovered);
             self.impact
                 .extend(ended.map(|at| format!("{server} had a fatal error at {}", facts.time(at.at_us))));
-            // A server that is stopped or removed complains on its way out.
-            let mut ends = facts.lines("shutdown").chain(facts.lines("member-removed"));
-            let was_stopped = ends.any(|line| line.server == *server && Some(line.quote.moment) > *recovered);
             let misses = facts.current("server-down").filter(|line| line.server == *server).count();
-            let has_errors = error > recovered && !was_stopped || misses >= MISSES_MIN;
-            self.impact.extend((has_errors && !has_metrics).then(|| format!("{server} logs errors")));
+            let has_lost_peer = misses >= MISSES_MIN && !has_metrics;
+            self.impact.extend(has_lost_peer.then(|| format!("{server} logs that a peer does not answer")));
         }
         self.notes.extend(facts.lines("blames-disk").find_map(|line| {
             let worst_us = facts.server(&line.server)?.disk.worst_us();
@@ -196,4 +205,41 @@ impl Impact {
             (1..facts.heartbeat_us).contains(&worst_us).then_some(text)
         }));
     }
+
+    fn restart_loops(&mut self, facts: &Facts) {
+        for RestartLoop { server, runs, span, is_ongoing } in restart_loops(facts) {
+            let from = facts.time(span.from_us);
+            let until = facts.time(span.until_us);
+            let text = format!("a restart loop of {server}: {runs} runs from {from} to {until}");
+            if is_ongoing { &mut self.impact } else { &mut self.earlier }.push(text);
+        }
+    }
+
+    /// Adds errors, repeated warnings and slow requests, whether the table knows them or not.
+    fn troubles(&mut self, facts: &Facts) {
+        let (present, past): (Vec<_>, Vec<_>) = troubles(facts).into_iter().partition(|found| found.is_present);
+        self.notes.extend(past.iter().take(TROUBLES_MAX).map(|found| describe(facts, found)));
+
+        // A fatal line at the end of a log has its own sentence.
+        let is_told = |found: &Trouble<'_>| {
+            let sentence = format!("{} had a fatal error", found.server);
+            found.errors.level == Level::Fatal && self.impact.iter().any(|line| line.starts_with(&sentence))
+        };
+        let present: Vec<_> = present.into_iter().filter(|found| !is_told(found)).collect();
+        self.impact.extend(present.iter().take(TROUBLES_MAX).map(|found| describe(facts, found)));
+        if present.len() > TROUBLES_MAX {
+            self.impact.push(format!("other kinds of errors and warnings: {}", present.len() - TROUBLES_MAX));
+        }
+    }
+}
+
+fn describe(facts: &Facts, Trouble { server, errors, last_us, .. }: &Trouble<'_>) -> String {
+    let what = match (errors.slowest_us, errors.level, errors.count) {
+        (Some(took_us), ..) => format!("a request that took {}", duration(took_us)),
+        (_, Level::Fatal, 1) => "a fatal error".to_string(),
+        (_, Level::Error, 1) => "an error".to_string(),
+        (_, Level::Warning, count) => format!("a warning {count} times"),
+        (.., count) => format!("an error {count} times"),
+    };
+    format!("{server} logged {what}, last at {} ({})", facts.time(*last_us), errors.first)
 }

@@ -21,6 +21,7 @@ use self::live::checks::Checks;
 use self::live::credentials::Options;
 use self::logs::LogFile;
 use self::logs::log::{Log, LogLine};
+use self::logs::origin::Origin;
 use crate::secrets::hide;
 
 /// Name of a file that holds a [`Monitoring`] as JSON.
@@ -42,11 +43,14 @@ pub struct Input {
     /// Names of the members that were removed while the servers were watched.
     pub(crate) removed: Vec<String>,
     pub(crate) findings: Vec<Finding>,
+    pub(crate) warnings: Vec<Warning>,
     /// Lines of all logs with a message of the table.
     pub(crate) lines: Vec<LogLine>,
     /// The rest of the logs, once they are matched with their servers.
     pub(crate) logs: Vec<Log>,
     pub(crate) system: Option<System>,
+    /// How sure it is that the system is a supported one.
+    pub(crate) origin: Origin,
     pub(crate) terms: Terms,
     /// Descriptions of the sources that were read.
     pub(crate) read: Vec<String>,
@@ -74,6 +78,14 @@ pub struct Finding {
     pub text: String,
     /// True if it covers the whole life of the process. Two pages say more than that, by their difference.
     pub is_cumulative: bool,
+}
+
+/// A fault that is near, such as a quota that is nearly used up.
+#[derive(Clone, Debug)]
+pub struct Warning {
+    /// Empty if it is about no single server.
+    pub server: String,
+    pub text: String,
 }
 
 /// A change of a server's role or term, from its events or its log.
@@ -169,7 +181,7 @@ impl Input {
                 return Err(Failure { exit, message });
             }
             // The logs may say why no server answers.
-            input.checks = Some(Checks { open: vec![message], ..Checks::default() });
+            input.checks.get_or_insert_default().open.push(message);
         }
         // Read files only after scraping the servers, because their logs may have grown meanwhile.
         input.add_files(&files)?;

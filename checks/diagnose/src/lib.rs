@@ -19,7 +19,7 @@
 //! | `table` | `causes.toml`: every cause with its messages, its consequences and its repair |
 //! | `systems` | `systems.toml`: the formats of logs, and each system's API and commands |
 //! | `input` | logs in any wrapping, saved metrics, Prometheus; running servers and their own checks |
-//! | `facts` | what happened: silent and isolated servers, slow disks, changes of leadership, planned work |
+//! | `facts` | what happened: silent and isolated servers, slow disks, changes of leadership, planned work, unknown errors |
 //! | `causes` | the evidence about each cause, and which one is the root |
 //! | [`evidence`] | how evidence is weighed |
 //! | `impact`, `symptoms` | what users and operators noticed; measurements, normal or not |

@@ -6,22 +6,43 @@ use regex::Regex;
 
 use crate::systems::regex;
 
-/// Text that follows the name of a secret, the password in a URL, and the tokens of Vault, k3s and JWT.
+/// Endings of names whose values are secret, and of names that also occur in ordinary sentences before a colon.
+const NAMES: &str = "token|password|passwd|passphrase|passcode|secret|credentials?|authorization|cookie|encrypt|\
+                     (?:api|access|private|unseal|recovery|master|license|account)[-_]?key|(?:unseal|recovery) key";
+const COMMON_NAMES: &str = "keys?|(?:\\b|_)(?:pass|pwd|pw|pin|psk|otp|auth|sig|signature|jwt|session|salt)";
+const SUFFIX: &str = r"(?:[-_]?(?:id|key|access_key|value|hash|b64|base64))? ?\d*";
+
+static SECRET_NAME: LazyLock<Regex> = LazyLock::new(|| regex(&format!("(?i-u:{NAMES}|{COMMON_NAMES}){SUFFIX}$")));
+
+/// Text that follows the name of a secret, the password after a user's name, and the tokens of Vault, k3s and JWT.
 static SECRET: LazyLock<Regex> = LazyLock::new(|| {
-    let name = r"(?i:(?:token|password|passwd|secret|authorization|unseal key|encrypt)(?:[-_](?:id|key|access_key))? ?\d*)";
-    let quoted = format!(r#"(?<quoted>{name}\\?"? ?[=:] ?\\?")[^"]+"#);
+    let name = format!("(?i-u:(?:{NAMES}){SUFFIX})");
+    let any_name = format!("(?i-u:(?:{NAMES}|{COMMON_NAMES}){SUFFIX})");
+    let label = format!(r#"(?:{any_name}(?:\\?["'])? ?[=:] ?|-{name} )"#);
+
+    let quoted = format!(r#"(?<quoted>{label}")(?:\\.|[^"])+|(?<escaped>{label}\\")[^"]+"#);
+    let enclosed = format!(r"(?<single>{label}')[^']+|(?<list>{label}\[)[^\]]+");
+    let scheme = "(?:Basic |Bearer )?";
     let plain =
-        format!(r#"(?<plain>{name}(?:=|: (?:Basic |Bearer )?)|--{name} |Bearer |/acl/token/)[^ "&,]+"#);
-    let user = r"(?<user>[A-Za-z0-9_]:)[^ /:@][^ :@]*(?<at>@)";
-    let bare =
-        r"hv[sbr]\.[A-Za-z0-9_-]{20,}|[sb]\.[A-Za-z0-9]{24,}|K10[0-9a-f]{64}[^ ]*|eyJ[A-Za-z0-9_.-]{30,}";
-    regex(&[&quoted, &plain, user, bare].join("|"))
+        format!(r#"(?<plain>{any_name}={scheme}|{name}(?: = |: ?){scheme}|-[a-z_-]*{name} |Bearer |/acl/token/)[^ "]+"#);
+    let login = r#"(?<login>(?:(?i-u:user(?:name)?)[ =]| -u ?)\\?["']?[A-Za-z0-9_.@-]+:)[^ "]+"#;
+    let user = r#"(?<user>[A-Za-z0-9_/]:)[^ /:@][^ "]*(?<at>@)"#;
+    let pem = r"(?<pem>PRIVATE KEY-----).+";
+    let bare = "hv[sbr]\\.[A-Za-z0-9_-]{20,}|[sb]\\.[A-Za-z0-9]{24,}|K10[0-9a-f]{64}[^ ]*|eyJ[A-Za-z0-9_.-]{30,}|\
+                A[KS]IA[A-Z0-9]{16}";
+    regex(&[&quoted, &enclosed, &plain, login, user, pem, bare].join("|"))
 });
+
+/// Returns whether a field with this name holds a secret.
+pub fn is_secret_name(name: &str) -> bool {
+    SECRET_NAME.is_match(name)
+}
 
 /// Returns the text with `***` in place of everything that looks like a secret, and of the `known` ones.
 pub fn hide(text: &str, known: &[String]) -> String {
     let text = known.iter().fold(text.to_string(), |text, secret| text.replace(secret, "***"));
-    SECRET.replace_all(&text, "${quoted}${plain}${user}***${at}").into_owned()
+    let masked = "${quoted}${escaped}${single}${list}${plain}${login}${user}${pem}***${at}";
+    SECRET.replace_all(&text, masked).into_owned()
 }
 
 /// Leaves out the middle of a text that has more than `bytes`. No part of a word is left: it could be one of a secret.

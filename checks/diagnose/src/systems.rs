@@ -26,6 +26,8 @@ pub struct Systems {
 pub struct Prefix {
     pub regex: String,
     pub writer: Option<Writer>,
+    #[serde(default)]
+    pub unique: bool,
 }
 
 /// The kind of program that writes lines in some format.

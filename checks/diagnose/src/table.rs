@@ -11,7 +11,7 @@ use crate::evidence::{DECISIVE, STRONG, WEAK};
 use crate::systems::api;
 
 /// Number of lines from which on a message with the weight `repeated` is a proof.
-const REPEATS: u64 = 3;
+pub const REPEATS: u64 = 3;
 
 pub static TABLE: LazyLock<Table> = LazyLock::new(|| parse("causes.toml", include_str!("causes.toml")));
 
@@ -73,6 +73,8 @@ pub struct Message {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Weight {
+    /// No evidence of a fault, but of one that is near.
+    Warning,
     #[default]
     Weak,
     Strong,
@@ -147,6 +149,21 @@ impl Message {
     pub fn is_about_peer(&self) -> bool {
         self.at == "peer"
     }
+
+    /// Returns whether programs of any kind can log it, because it comes from Go or from the operating system.
+    pub fn is_generic(&self) -> bool {
+        self.from.contains("Go ") || self.from.starts_with("memberlist")
+    }
+
+    /// Returns whether other programs that embed hashicorp/raft log it, too.
+    pub fn is_from_library(&self) -> bool {
+        self.from.contains("hashicorp/raft")
+    }
+
+    /// Returns whether it comes from the source code of this system, such as `Consul`.
+    pub fn is_from(&self, system: &str) -> bool {
+        self.from.starts_with(system) && !self.is_generic()
+    }
 }
 
 impl Cause {
@@ -194,6 +211,7 @@ impl Weight {
     /// Returns the weight as evidence, if the message was seen this many times.
     pub fn of(self, times: u64) -> i32 {
         match self {
+            Weight::Warning => 0,
             Weight::Weak => WEAK,
             Weight::Repeated if times >= REPEATS => DECISIVE,
             Weight::Strong | Weight::Repeated => STRONG,

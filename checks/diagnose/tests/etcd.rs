@@ -53,7 +53,7 @@ fn captured_incidents() {
         assert_first(&diagnosis, cause, &[server]);
         assert_eq!(
             (diagnosis.system, diagnosis.causes[0].confidence),
-            (System::Etcd, confidence),
+            (Some(System::Etcd), confidence),
             "{diagnosis}"
         );
     }
@@ -115,6 +115,19 @@ fn a_majority_that_was_lost_before_the_first_scrape() {
     }
     let diagnosis = diagnose(&[&dir]);
     assert_first(&diagnosis, "majority-lost", &["n2", "n3"]);
+}
+
+#[test]
+fn one_server_without_a_leader_is_no_majority() {
+    let dir = fresh("no-majority");
+    for second in 0..10 {
+        let page = "etcd_server_has_leader 0\netcd_server_is_leader 0\n";
+        fs::write(dir.join(format!("n1-{}.prom", 1_700_000_000 + second)), page).unwrap();
+    }
+
+    let diagnosis = diagnose(&[&dir]);
+    assert_first(&diagnosis, "majority-lost", &[]);
+    assert!(diagnosis.causes[0].evidence.pro[0].text.ends_with("only n1 answered"), "{diagnosis}");
 }
 
 #[test]
@@ -197,7 +210,7 @@ fn a_peer_without_a_connection_is_down_only_while_the_leader_tries_to_reach_it()
 
 #[test]
 fn a_pause_between_two_scrapes_shows_in_the_log() {
-    for (late, expected) in [("17.8s", Ok("leader-paused")), ("17.8ms", Ok("slow-disk"))] {
+    for (late, expected) in [("17.8s", Ok("leader-paused")), ("17.8ms", Err(Health::Undecided))] {
         let dir = fresh("pause-in-log");
         let old = format!(
             "raft2026/01/31 12:00:00 INFO: a1 became leader at term 2\n\

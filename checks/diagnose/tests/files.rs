@@ -79,6 +79,6 @@ fn a_page_of_raftlab_names_its_server_by_its_peers() {
         raftlab_peer_heard_age_seconds{to=\"n1\"} 0.01\n# EOF\n";
     fs::write(&path, page).unwrap();
     let diagnosis = diagnose(&[&path]);
-    assert_eq!((diagnosis.system, diagnosis.health), (System::Raftlab, Health::NoFault), "{diagnosis}");
+    assert_eq!((diagnosis.system, diagnosis.health), (Some(System::Raftlab), Health::NoFault), "{diagnosis}");
     assert!(diagnosis.symptoms[0].text.starts_with("n2 "), "{diagnosis}");
 }

@@ -25,6 +25,9 @@ type Pages = Vec<(&'static str, u16, String)>;
 /// Status of a page at which the server closes the connection without an answer.
 const HANGS_UP: u16 = 0;
 
+/// Stands for a valid chain of certificates, of which one expires soon.
+const EXPIRING: &str = "expiring";
+
 /// A web server, and the heads of the requests that it got.
 struct Server {
     address: String,
@@ -65,9 +68,20 @@ fn tls(certificate: &str) -> Arc<ServerConfig> {
         WebPkiClientVerifier::builder_with_provider(roots.into(), provider.clone()).build().unwrap();
     let config = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions().unwrap();
     let key = PrivateKeyDer::from_pem_file(fixture("tls/server.key")).unwrap();
-    Arc::new(
-        config.with_client_cert_verifier(clients).with_single_cert(vec![read(certificate)], key).unwrap(),
-    )
+    let chain = match certificate {
+        EXPIRING => vec![read("server.pem"), expiring(&read("server.pem"))],
+        name => vec![read(name)],
+    };
+    Arc::new(config.with_client_cert_verifier(clients).with_single_cert(chain, key).unwrap())
+}
+
+/// Returns a copy of a certificate that expires in a week instead of in 2120. Its signature no longer fits.
+fn expiring(certificate: &CertificateDer<'_>) -> CertificateDer<'static> {
+    let date = (jiff::Timestamp::now() + jiff::SignedDuration::from_hours(7 * 24)).strftime("%Y%m%d").to_string();
+    let mut bytes = certificate.to_vec();
+    let start = bytes.windows(8).position(|digits| digits == b"21200101").unwrap();
+    bytes[start..start + 8].copy_from_slice(date.as_bytes());
+    bytes.into()
 }
 
 fn answer(stream: impl Read + Write, pages: &Pages, requests: &Mutex<String>) -> std::io::Result<()> {
@@ -161,6 +175,72 @@ fn healthy_needs_the_health_check_the_alarms_and_every_member() {
 }
 
 #[test]
+fn a_server_that_reports_its_own_failure_is_not_healthy() {
+    for path in ["/health", "/v3/maintenance/status", "/v3/cluster/member/list"] {
+        for body in ["{}", "out of widgets"] {
+            let diagnosis = diagnose(&Server::start(None, etcd(Some("n2"), true, vec![(path, 500, body.into())])));
+            assert!(diagnosis.impact.iter().any(|line| line.contains("HTTP 500")), "{path}: {diagnosis}");
+            assert_ne!(diagnosis.health.exit_code(), exit::OK);
+        }
+    }
+
+    for path in ["/v1/agent/metrics?", "/v1/agent/self", "/v1/operator/autopilot/health"] {
+        let pages = [vec![(path, 500, "out of widgets".to_string())], consul(3)].concat();
+        let diagnosis = diagnose(&Server::start(None, pages));
+        assert!(diagnosis.impact.iter().any(|line| line.contains("HTTP 500")), "{path}: {diagnosis}");
+        assert_ne!(diagnosis.health.exit_code(), exit::OK);
+    }
+}
+
+#[test]
+fn a_quiet_log_does_not_hide_a_server_that_is_down_or_fails() {
+    let log = super::fresh("quiet-and-down").join("n1.log");
+    std::fs::write(&log, "2026-01-10 10:00:00.000000 I | mvcc: finished compaction\n").unwrap();
+    let failing = Server::start(None, vec![("/metrics", 500, "out of widgets".into())]);
+
+    for address in ["127.0.0.1:1", &failing.address] {
+        let diagnosis = run(&[address, log.to_str().unwrap()], Credentials::default(), &[]).unwrap();
+        assert_eq!(diagnosis.health, Health::Undecided, "{diagnosis}");
+    }
+}
+
+#[test]
+fn passed_checks_excuse_only_old_errors() {
+    let server = Server::start(None, etcd(Some("n2"), true, vec![]));
+    let log = super::fresh("passed-checks").join("n1.log");
+
+    for (hours_ago, expected) in [(0, Health::Undecided), (2, Health::Healthy)] {
+        let time = jiff::Timestamp::now() - jiff::SignedDuration::from_hours(hours_ago);
+        std::fs::write(&log, format!("{time} E | mvcc: widget 17 is upside down\n")).unwrap();
+        let diagnosis = run(&[&server.address, log.to_str().unwrap()], Credentials::default(), &[]).unwrap();
+        assert_eq!(diagnosis.health, expected, "{diagnosis}");
+    }
+}
+
+#[test]
+fn a_nearly_full_quota_is_a_warning() {
+    for (used, health, warnings) in [(50, Health::Healthy, 0), (93, Health::Healthy, 1), (100, Health::Explained, 0)] {
+        let mut pages = etcd(Some("n2"), true, vec![]);
+        pages[0].2 += "etcd_server_quota_backend_bytes 100\netcd_mvcc_db_total_size_in_bytes ";
+        pages[0].2 += &(used.to_string() + "\n");
+
+        let diagnosis = diagnose(&Server::start(None, pages));
+        assert_eq!((diagnosis.health, diagnosis.warnings.len()), (health, warnings), "{diagnosis}");
+        assert_eq!(diagnosis.conclusion.contains("93 % of its quota"), warnings == 1, "{diagnosis}");
+    }
+}
+
+#[test]
+fn a_certificate_that_expires_soon_is_a_warning() {
+    for (certificate, warnings) in [("server.pem", 0), (EXPIRING, 1)] {
+        let server = Server::start(Some(certificate), etcd(Some("n2"), true, vec![]));
+        let diagnosis = run(&[&server.address], certificates("ca.pem"), &[]).unwrap();
+        assert_eq!((diagnosis.health, diagnosis.warnings.len()), (Health::Healthy, warnings), "{diagnosis}");
+        assert_eq!(diagnosis.conclusion.contains("the certificate expires on"), warnings == 1, "{diagnosis}");
+    }
+}
+
+#[test]
 fn without_the_list_of_members_a_cluster_is_not_healthy() {
     let mut pages = vault(Some("http://127.0.0.1:1"), false);
     pages.insert(0, ("/v1/sys/storage/raft/autopilot/state", 403, "permission denied".into()));
@@ -171,7 +251,7 @@ fn without_the_list_of_members_a_cluster_is_not_healthy() {
 
 #[test]
 fn a_member_that_was_found_must_answer_its_health_check() {
-    for (status, expected) in [(429, Health::Healthy), (HANGS_UP, Health::NoFault)] {
+    for (status, expected) in [(429, Health::Healthy), (HANGS_UP, Health::Undecided)] {
         let mut pages = vault(None, false);
         pages.insert(0, ("/v1/sys/health", status, "{}".into()));
         let found = Server::start(None, pages);

@@ -43,14 +43,14 @@ const WRAPPINGS: [(&str, &str); 19] = [
     ("==> db7 <==\n{}", "db7"),
 ];
 
-fn of_log(name: &str, text: impl AsRef<[u8]>) -> Diagnosis {
+pub fn of_log(name: &str, text: impl AsRef<[u8]>) -> Diagnosis {
     let path = fresh(name).join("file.log");
     fs::write(&path, text).unwrap();
     diagnose(&[&path])
 }
 
 /// Returns a log in etcd's plain format, with one line in each second.
-fn etcd(lines: &[&str]) -> String {
+pub fn etcd(lines: &[&str]) -> String {
     lines.iter().enumerate().fold(String::new(), |mut log, (second, line)| {
         writeln!(log, "2026-01-10 10:{:02}:{:02}.000000 {line}", second / 60, second % 60).unwrap();
         log
@@ -103,7 +103,7 @@ fn the_lines_of_other_programs_are_no_evidence() {
     let killed = "Jan 10 10:00:01 n1 kernel: Out of memory: Killed process 7 (vault)\n";
     let diagnosis = of_log("foreign", killed);
     assert_first(&diagnosis, "out-of-memory", &["n1"]);
-    assert_eq!(diagnosis.system, System::Vault);
+    assert_eq!(diagnosis.system, Some(System::Vault));
 }
 
 #[test]
@@ -276,6 +276,23 @@ fn secrets_in_a_log_are_not_printed() {
         "AWS_SECRET_ACCESS_KEY=SECRET",
         "root:a/SECRET@tcp(db7)",
         "/v1/acl/token/SECRET",
+        "api_key=SECRET",
+        "apiKey: SECRET",
+        "passphrase=\"two SECRET words\"",
+        "passphrase='two SECRET words'",
+        "password=\"a\\\"SECRET\"",
+        "password=a,b&SECRET",
+        "password = SECRET",
+        "pin=SECRET db_pass=SECRET key=SECRET credentials=SECRET",
+        "etcdctl --user root:SECRET",
+        "etcdctl --user=root:SECRET",
+        "ETCDCTL_USER='root:SECRET'",
+        "curl -u root:SECRET",
+        "consul members -token SECRET",
+        "backup --api-key SECRET",
+        "https://root:a@SECRET@db7",
+        "unseal_keys_b64=[SECRET SECRET]",
+        "-----BEGIN EC PRIVATE KEY----- SECRET",
         "hvs.abcSECRETabcabcabcabcabcabc",
     ] {
         let diagnosis =
@@ -286,6 +303,10 @@ fn secrets_in_a_log_are_not_printed() {
             "{output}"
         );
     }
+
+    let line = json!({"level": "error", "caller": "etcdmain/a.go:1", "msg": "no", "passphrase": "two SECRET words"});
+    let output = json!(of_log("secrets", line.to_string())).to_string();
+    assert!(output.contains("passphrase=***") && !output.contains("SECRET"), "{output}");
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Diagnoses of incidents with a known cause. Those of simulated scenarios are tested with the program `raftlab`.
 
+mod all_clear;
 mod etcd;
 mod evidence;
 mod files;

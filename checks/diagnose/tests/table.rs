@@ -93,3 +93,25 @@ fn every_name_is_defined_and_every_message_has_its_source() {
         assert!(message.contains("from = \"") && !message.contains("from = \"\""), "{message}");
     }
 }
+
+/// More phrases did not name more causes in unseen reports, so there are to be no new ones. See CONTRIBUTING.md.
+#[test]
+fn the_phrases_are_frozen() {
+    let table: toml::Table = include_str!("../src/causes.toml").parse().unwrap();
+    let of_causes = table["cause"].as_array().unwrap().iter().filter_map(|cause| cause.get("messages"));
+    let of_events = table["events"].as_table().unwrap().values();
+    let messages = of_causes.chain(of_events).flat_map(|messages| messages.as_array().unwrap());
+
+    let parts = messages.flat_map(|message| message["has"].as_array().unwrap());
+    let parts = parts.chain(table["lists"].as_table().unwrap().values());
+    let mut phrases: Vec<&str> = parts.flat_map(|part| part.as_str().unwrap().split('|')).collect();
+    phrases.sort_unstable();
+
+    let mut checksum = flate2::Crc::new();
+    checksum.update(phrases.join("|").as_bytes());
+    assert_eq!(
+        (phrases.len(), checksum.sum()),
+        (661, 1_713_445_305),
+        "the table of phrases is frozen: improve the general rules in src/facts/troubles.rs instead"
+    );
+}

@@ -200,7 +200,7 @@ fn the_diagnosis_is_available_as_json() {
     let dir = run("minority", 5, &[]);
     let path = dir.to_str().unwrap();
     let output = lab(&["diagnose", path, "-w", "json"]);
-    assert_eq!(output.status.code(), Some(0), "{}", String::from_utf8_lossy(&output.stderr));
+    assert_eq!(output.status.code(), Some(1), "{}", String::from_utf8_lossy(&output.stderr));
     let document: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!(document["health"], "explained");
     let first = &document["causes"][0];
@@ -222,10 +222,20 @@ fn a_log_on_standard_input() {
 }
 
 #[test]
-fn the_exit_code_tells_an_undecided_diagnosis_from_bad_input() {
-    let page = fresh("exit").join("n1.log");
-    fs::write(&page, "panic: for no known reason\n").unwrap();
-    for (source, exit) in [(page.to_str().unwrap(), 3), ("no/such/thing", 65), ("127.0.0.1:1", 69)] {
+fn the_exit_code_is_0_only_without_a_fault() {
+    let dir = fresh("exit");
+    let log = |name: &str, text: &str| {
+        fs::write(dir.join(name), text).unwrap();
+        dir.join(name).display().to_string()
+    };
+    for (source, exit) in [
+        (&*log("quiet.log", "2026-01-10 10:00:00.000000 I | mvcc: finished compaction\n"), 0),
+        (&log("full.log", "etcdserver: mvcc: database space exceeded\n"), 1),
+        (&log("panic.log", "panic: for no known reason\n"), 3),
+        (&log("other.log", "2026-01-10 10:00:00 UTC [7] LOG:  checkpoint starting\n"), 65),
+        ("no/such/thing", 65),
+        ("127.0.0.1:1", 69),
+    ] {
         assert_eq!(lab(&["diagnose", source, "--for", "1s"]).status.code(), Some(exit), "{source}");
     }
     assert_eq!(lab(&["diagnose", "--alerts", "etcd"]).stdout, raftlab_diagnose::alerts("etcd").as_bytes());

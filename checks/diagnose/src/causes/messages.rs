@@ -5,19 +5,45 @@ use std::net::SocketAddrV4;
 
 use raftlab_observe::Role;
 
+use super::Assessment;
 use crate::evidence::{DECISIVE, Evidence, STRONG};
 use crate::facts::network::campaigns;
 use crate::facts::{Facts, Server, grouped, listed, planned};
 use crate::input::logs::log::LogLine;
-use crate::table::Cause;
+use crate::input::logs::wording::go_duration_us;
+use crate::table::{Cause, REPEATS, Weight};
 
 /// Time for which a cause must have lasted, in microseconds, to be mentioned after its end. Every start has shorter ones.
 const EPISODE_US: u64 = 20_000_000;
 
+/// Duration from which on etcd logs an fsync as slow, in microseconds.
+const LOGGED_FSYNC_US: u64 = 1_000_000;
+
 /// Returns the evidence of the lines with the messages of a cause that has not ended.
 pub fn weigh(cause: &Cause, facts: &Facts) -> Evidence {
     let is_planned = |line: &LogLine| line.is("member-removed") && planned::is_removal(facts, line);
-    of_lines(facts.current(&cause.name).filter(|line| !is_planned(line)).collect())
+    let mut lines: Vec<&LogLine> = facts.current(&cause.name).filter(|line| !is_planned(line)).collect();
+
+    let hiccups: u64 = lines.iter().filter(|line| is_hiccup(line)).map(|line| line.count).sum();
+    if hiccups < REPEATS && !facts.is_excerpt() && lines.iter().all(|line| is_hiccup(line) || is_weak(line)) {
+        lines.retain(|line| is_weak(line));
+    }
+    of_lines(lines)
+}
+
+/// Returns whether healthy servers log such a line now and then: a delay of less than a second, or the request for
+/// votes of a server that has just started.
+fn is_hiccup(line: &LogLine) -> bool {
+    line.is("server-cut-off") || delay_us(line).is_some_and(|us| us < LOGGED_FSYNC_US)
+}
+
+fn is_weak(line: &LogLine) -> bool {
+    line.rule.message.weight == Weight::Weak
+}
+
+/// Returns the delay that a line about a late heartbeat or a slow request reports, in microseconds.
+fn delay_us(line: &LogLine) -> Option<u64> {
+    go_duration_us(line.value(&["exceeded-duration=", "timeout for ", "took=", "too long ("])?)
 }
 
 /// Returns one piece of evidence for each message, the strongest first.
@@ -37,8 +63,16 @@ fn of_lines(mut lines: Vec<&LogLine>) -> Evidence {
     evidence
 }
 
-/// Describes a cause that the logs show, but that is not named because it has ended.
-pub fn earlier(cause: &Cause, facts: &Facts) -> Option<String> {
+/// Describes the causes that the logs show, but that are not named because they have ended.
+pub fn earlier(causes: &[Assessment], facts: &Facts) -> Vec<String> {
+    let named = causes.iter().filter(|cause| cause.is_named() && !facts.is_confirmed());
+    let affected: Vec<&String> = named.flat_map(|cause| &cause.evidence.servers).collect();
+    let unstated = causes.iter().filter(|cause| !cause.is_stated);
+    unstated.filter_map(|unstated| ended(unstated.cause, facts, &affected)).collect()
+}
+
+/// Describes a cause if it has ended. It has not for the servers that are `affected` by a named cause now.
+fn ended(cause: &Cause, facts: &Facts, affected: &[&String]) -> Option<String> {
     // A server that is stopped or removed on purpose is missed, and is sealed when it starts.
     let all = || facts.input.lines.iter();
     let topics: &[&str] = match cause.name.as_str() {
@@ -54,15 +88,47 @@ pub fn earlier(cause: &Cause, facts: &Facts) -> Option<String> {
     };
     let is_planned = |line: &LogLine| work.iter().any(|work| work.at() == line.at() && explains(work, line));
     let mut lines: Vec<&LogLine> = all().filter(|line| line.is(&cause.name) && !is_planned(line)).collect();
+
+    // Unless the running servers pass their checks, a message that nothing has ended is about the present.
+    let present: Vec<_> = facts.current(&cause.name).filter(|_| !facts.is_confirmed()).map(LogLine::at).collect();
+    let is_affected = |line: &LogLine| !cause.over.is_empty() && line.at().is_some_and(|at| affected.contains(&at));
+    lines.retain(|line| !present.contains(&line.at()) && !is_affected(line));
+
     let last = facts.time(lines.last()?.at_us());
     lines.sort_by_key(|line| &line.server);
     // The first line stands for those that were not kept. Two short episodes, such as two starts, are not a long one.
     let is_near = |one: &LogLine, next: &LogLine| one.count > 1 || next.at_us() < one.at_us() + EPISODE_US;
     let mut episodes = lines.chunk_by(|one, next| one.server == next.server && is_near(one, next));
     let is_long = episodes.any(|all| all[all.len() - 1].at_us() >= all[0].at_us() + EPISODE_US);
+    let name = if cause.name == "majority-lost" { why_leaderless(facts, &lines) } else { &cause.name };
     let evidence = of_lines(lines);
     let is_mentioned = evidence.score() >= DECISIVE && (is_long || cause.over.is_empty());
-    is_mentioned.then(|| format!("{}{}, last at {last}", cause.name, evidence.place()))
+    is_mentioned.then(|| format!("{name}{}, last at {last}", evidence.place()))
+}
+
+/// Names the reason for lines about a missing leader. An isolated follower logs the same as the survivor of a majority.
+fn why_leaderless(facts: &Facts, lines: &[&LogLine]) -> &'static str {
+    // Every start has a few such lines, so only a server that went on complaining counts.
+    let latest = lines.iter().max_by_key(|line| (line.count > 1, line.at_us()));
+    let Some(latest) = latest else { return "no leader" };
+    let of_server = lines.iter().filter(|line| line.server == latest.server);
+    let times: Vec<u64> = of_server.map(|line| line.at_us()).collect();
+    let during = times[times.len() / 2].saturating_sub(EPISODE_US / 4)..=times[times.len() / 2] + EPISODE_US / 4;
+
+    let is_other = |line: &LogLine| line.server != latest.server && during.contains(&line.at_us());
+    let leader = facts.leader_at(times[times.len() / 2]).filter(|leader| leader.name != latest.server);
+    let was_running = |leader: &Server| {
+        let mut logged = facts.input.lines.iter().filter(|line| line.server == leader.name);
+        logged.any(is_other)
+    };
+
+    if leader.is_some_and(was_running) {
+        "server-cut-off"
+    } else if lines.iter().any(|line| is_other(line)) {
+        "majority-lost"
+    } else {
+        "no leader"
+    }
 }
 
 /// Returns the peers that Raft's own messages do not reach. A log may know one by its ID and by its address.
@@ -108,10 +174,42 @@ pub fn server_down(facts: &Facts, evidence: &mut Evidence) {
     }
 }
 
-/// Rules out a cluster that was never founded if a server leads.
+/// Rules out a cluster that was never founded if a server leads. Adds a server that waits for the founders, has no
+/// leader, and shows no sign that it ever had voters.
 pub fn not_bootstrapped(facts: &Facts, evidence: &mut Evidence) {
     if let Some(why) = leader(facts) {
-        evidence.contra(evidence.score(), format!("there is a leader: {why}"));
+        return evidence.contra(evidence.score(), format!("there is a leader: {why}"));
+    }
+
+    let signs = ["founded", "configuration", "has-leader", "server-down"];
+    let has_voters = signs.into_iter().any(|topic| facts.lines(topic).next().is_some())
+        || facts.input.role_changes.iter().any(|change| change.role != Role::Follower);
+    let waiting = facts.lines("expects-founders").next().filter(|_| is_leaderless(facts) && !has_voters);
+    if let Some(line) = waiting {
+        let text = format!("{}; there is no leader, and no line shows that there ever were voters", line.quote);
+        evidence.at([&line.server]).pro(DECISIVE, text);
+    }
+}
+
+/// Doubts a slow disk if heartbeats were late by seconds: the server would have logged an fsync that took so long.
+pub fn slow_disk(facts: &Facts, evidence: &mut Evidence) {
+    let was_paused = facts.lines("late-heartbeat").filter_map(delay_us).any(|us| us >= LOGGED_FSYNC_US);
+    if was_paused && facts.lines("slow-fsync").next().is_none() && evidence.score() > STRONG {
+        evidence.contra(evidence.score() - STRONG, "no fsync is logged as slow: the process may have been paused");
+    }
+}
+
+/// Adds the voters on loopback that a server with a routable address cannot reach.
+pub fn address_unusable(facts: &Facts, evidence: &mut Evidence) {
+    for line in facts.current("server-down") {
+        let Some(peer) = line.peer.as_ref().filter(|peer| peer.starts_with("127.")) else { continue };
+        let logs = facts.input.logs.iter().filter(|log| log.server == line.server);
+        let mut addresses = logs.filter_map(|log| log.role_changes.back()?.server.parse::<SocketAddrV4>().ok());
+        let routable = addresses.find(|address| !address.ip().is_loopback() && !address.ip().is_unspecified());
+        if let Some(address) = routable {
+            let text = format!("{} is at {address}, but has a voter on loopback: {}", line.server, line.quote);
+            return evidence.at([peer]).pro(DECISIVE, text);
+        }
     }
 }
 
@@ -157,6 +255,21 @@ pub fn address_changed(facts: &Facts, evidence: &mut Evidence) {
     }
 }
 
+/// Returns the voters that a pasted list of servers lacks, if there are any, and the number of all voters.
+fn unlisted_voters(facts: &Facts) -> Option<(Vec<&str>, usize)> {
+    let host = |address: &str| address.rsplit_once(':').map(|(host, _)| host.to_string());
+    let rows = facts.lines("server-listed");
+    let hosts: Vec<String> = rows.filter_map(|row| host(row.quote.text.split_whitespace().nth(1)?)).collect();
+
+    let configuration = &facts.lines("configuration").last()?.quote.text;
+    let members = configuration.split('{').filter(|member| member.starts_with("Suffrage:Voter"));
+    let voters: Vec<&str> = members.filter_map(|voter| voter.split_once("Address:")?.1.split('}').next()).collect();
+
+    let is_unlisted = |voter: &&str| host(voter).is_some_and(|host| !hosts.contains(&host));
+    let unlisted: Vec<&str> = voters.iter().copied().filter(is_unlisted).collect();
+    (!hosts.is_empty() && !unlisted.is_empty()).then_some((unlisted, voters.len()))
+}
+
 /// Compares the voters that cannot be reached with the servers that gossip knows.
 pub fn stale_voters(facts: &Facts, evidence: &mut Evidence) {
     let seen: BTreeSet<&String> = facts.lines("peer-seen").filter_map(LogLine::at).collect();
@@ -165,6 +278,9 @@ pub fn stale_voters(facts: &Facts, evidence: &mut Evidence) {
     if facts.input.checks.as_ref().is_some_and(|checks| checks.has_members) {
         // The running cluster has said which members it misses.
         *evidence = Evidence::default();
+    } else if let Some((unlisted, voters)) = unlisted_voters(facts) {
+        let text = format!("of {voters} voters, {} are not in the list of servers", listed(&unlisted));
+        evidence.at(unlisted).pro(DECISIVE, text);
     } else if seen.len() > 1 && !stale.is_empty() {
         let text =
             format!("Raft waits for {}, but the servers that run are {}", listed(&stale), listed(seen));

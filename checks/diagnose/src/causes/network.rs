@@ -140,14 +140,32 @@ pub fn majority_lost(facts: &Facts, evidence: &mut Evidence) {
         evidence.contra(DECISIVE, why);
     }
     if let Some((gap, false)) = stuck(facts).filter(|_| evidence.pro.is_empty()) {
-        let text =
-            format!("no leader {}, although a majority answered and no disk was slow", facts.period(gap));
-        evidence.at(&facts.servers).pro(DECISIVE, text);
+        let answered = answered(facts, gap);
+        let period = facts.period(gap);
+        if is_majority(facts, answered.len()) {
+            let text = format!("no leader {period}, although {} answered and no disk was slow", listed(&answered));
+            evidence.at(answered).pro(DECISIVE, text);
+        } else {
+            evidence.pro(DECISIVE, format!("no leader {period}, and only {} answered", listed(answered)));
+        }
     }
-    evidence.otherwise(
-        DECISIVE,
-        "a majority of the voters was running and connected whenever there was no leader",
-    );
+    if facts.sees_peers || facts.leaderless.is_empty() {
+        let text = "a majority of the voters was running and connected whenever there was no leader";
+        evidence.otherwise(DECISIVE, text);
+    }
+    evidence.otherwise(DECISIVE, "no majority of the scraped servers was down or isolated while there was no leader");
+}
+
+/// Returns the servers that answered their scrapes in the middle of a period.
+fn answered(facts: &Facts, period: Span) -> Vec<&Server> {
+    facts.servers.iter().filter(|server| server.at(period.middle()).is_some()).collect()
+}
+
+/// Returns whether this many servers can be a majority. Not all members need to have been scraped, and a server that
+/// has no peers would have elected itself.
+fn is_majority(facts: &Facts, servers: usize) -> bool {
+    let members = facts.input.checks.as_ref().map_or(0, |checks| checks.members);
+    servers > 1 && servers * 2 > members
 }
 
 /// Returns whether a voter was down or isolated. If it was not scraped, the others' connections to it tell.
@@ -214,9 +232,10 @@ fn measured(facts: &Facts, evidence: &mut Evidence) {
 fn inferred(facts: &Facts, evidence: &mut Evidence) {
     if let Some((gap, true)) = stuck(facts) {
         let period = facts.period(gap);
+        let answered = listed(answered(facts, gap));
         evidence.pro(
             DECISIVE,
-            format!("no leader {period}, although a majority answered and some votes arrived"),
+            format!("no leader {period}, although {answered} answered and some votes arrived"),
         );
         evidence.pro(STRONG, "disks were fast, so messages were lost or late");
     }
@@ -260,7 +279,7 @@ fn unexplained(facts: &Facts) -> impl Iterator<Item = &Server> {
 /// that votes arrived in it. `None` if the state of the links is known and need not be inferred.
 fn stuck(facts: &Facts) -> Option<(Span, bool)> {
     let is_stuck = |gap: &Span| {
-        let up = facts.servers.iter().filter(|server| server.at(gap.middle()).is_some()).count();
+        let up = answered(facts, *gap).len();
         let is_slow = facts.servers.iter().any(|server| server.disk.slow_in(*gap).is_some());
         // The return of an isolated server explains several elections.
         let near = facts.deposed.iter().filter(|deposed| deposed.span.meets(*gap, facts.election_us));
@@ -279,5 +298,6 @@ fn stuck(facts: &Facts) -> Option<(Span, bool)> {
     // Skip the first election timeout: messages sent before the period may still arrive then.
     let late = gap.from_us + facts.election_us..gap.until_us;
     let is_foreign = |line: &LogLine| late.contains(&line.at_us()) && line.at() != Some(&line.server);
-    Some((gap, facts.input.terms != Terms::Counted && facts.lines("vote").any(is_foreign)))
+    let could_elect = is_majority(facts, answered(facts, gap).len());
+    Some((gap, could_elect && facts.input.terms != Terms::Counted && facts.lines("vote").any(is_foreign)))
 }

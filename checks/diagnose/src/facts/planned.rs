@@ -4,12 +4,19 @@ use raftlab_observe::{Role, Span};
 
 use super::leaders::{Change, Reason};
 use super::server::{Pair, Server, SilenceEnd};
+use super::troubles::restart_loops;
 use super::{Facts, grouped, listed};
 use crate::input::logs::log::LogLine;
 
 /// Maximum time from `TimeoutNow`, the message that transfers leadership, to the start of the election, in
 /// microseconds.
 const TRANSFER_US: u64 = 500_000;
+
+/// Maximum time from a handover to the end of the old leader's process, in microseconds.
+const EXIT_US: u64 = 2_000_000;
+
+/// Time before a handover in which the old leader must have been connected, in microseconds.
+const BEFORE_HANDOVER_US: u64 = 3_000_000;
 
 /// Returns the reason for a change of leadership, if an operator asked for it.
 pub fn reason(facts: &Facts, change @ Change { from, to, gap, window, .. }: &Change) -> Option<Reason> {
@@ -31,10 +38,27 @@ pub fn reason(facts: &Facts, change @ Change { from, to, gap, window, .. }: &Cha
             voters.is_some_and(|voters| !voters.contains(&old.name)) || is_logged("member-left"),
             Reason::Removed,
         ),
-        (is_logged("shutdown") || is_rolled, Reason::Stopped),
+        (is_logged("shutdown") || is_rolled || left_after_handover(facts, change), Reason::Stopped),
         (is_smooth(facts, old, change), Reason::Transferred),
     ];
     reasons.into_iter().find(|(applies, _)| *applies).map(|(_, reason)| reason)
+}
+
+/// Returns whether another server's log shows that a leader, whose own log is missing, was stopped in the regular way.
+///
+/// Its connections then close just after the election. Those of a crashed leader close before it, and those of a paused
+/// or isolated one time out seconds later.
+fn left_after_handover(facts: &Facts, change: &Change) -> bool {
+    let old = &change.from.server;
+    if facts.has_scrapes() || facts.input.logs.iter().any(|log| log.server == *old) {
+        return false;
+    }
+
+    let elected_us = change.gap.until_us;
+    let around = elected_us.saturating_sub(BEFORE_HANDOVER_US)..=elected_us + EXIT_US;
+    let mut losses = facts.lines("server-down").filter(|line| line.at() == Some(old));
+    let first = losses.find(|line| around.contains(&line.at_us()));
+    first.is_some_and(|line| line.at_us() >= elected_us && !line.quote.text.contains("timeout"))
 }
 
 /// Returns whether leadership moved once without any sign of a fault, in a system whose metrics do not count transfers.
@@ -107,5 +131,9 @@ pub fn work(facts: &Facts) -> Vec<String> {
         ("a defragmentation of", servers("defragmentation").collect()),
     ];
     let all = kinds.into_iter().flat_map(|(kind, all)| all.into_iter().map(move |server| (kind, server)));
+
+    // Nobody plans a restart loop, although each of its stops is orderly.
+    let loops = restart_loops(facts);
+    let all = all.filter(|(_, server)| !loops.iter().any(|found| found.is_ongoing && found.server == *server));
     grouped(all).into_iter().map(|(kind, servers)| format!("{kind} {}", listed(servers))).collect()
 }

@@ -47,7 +47,9 @@ impl Input {
                 LogFile::read(&path.file_name().unwrap_or_default().to_string_lossy(), &server, reader)?;
             if file.known == 0 {
                 return Err(
-                    "neither metrics nor a log: no line has a time, a level or a known message".into()
+                    "neither metrics nor a log: no line has a time, a level or a known message. Systems other \
+                     than etcd, Consul, Nomad, Vault and raftlab are unsupported"
+                        .into()
                 );
             }
             self.files.push(file);

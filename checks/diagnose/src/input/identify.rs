@@ -5,7 +5,8 @@ use std::mem;
 
 use raftlab_observe::{Role, Sample, System};
 
-use super::{Finding, Input, RoleChange, Terms};
+use super::logs::origin::Origin;
+use super::{Finding, Input, RoleChange, Terms, Warning};
 
 /// Maximum time from a scrape's request to its answer, in microseconds. The server may become leader in between.
 const LATE_US: u64 = 1_000_000;
@@ -16,10 +17,17 @@ impl Input {
         let mut answers = self.samples.iter().filter(|sample| sample.reachable).peekable();
         let has_terms = answers.peek().is_some() && answers.all(|sample| sample.term.is_some());
         let scraped = self.samples.iter().find_map(|sample| sample.system);
+        self.find_origin();
         self.system = scraped.or(self.system).or(self.logged_system().filter(|_| !self.is_recorded));
         self.note_missing();
         self.merge_logs();
         self.take_gauges();
+        if self.origin < Origin::Unnamed {
+            // In the log of another system, the same words can mean something else.
+            self.lines.clear();
+            self.role_changes.clear();
+            self.missing.clear();
+        }
         self.samples.sort_by_key(|sample| sample.at_us);
         self.role_changes.sort_by_key(|change| change.at_us);
         self.lines.sort_by_key(|line| line.quote.moment.at_us);
@@ -29,6 +37,20 @@ impl Input {
             (false, false) => take_terms(&mut self.samples, &self.role_changes),
             (false, true) => count_terms(&mut self.samples),
         };
+    }
+
+    /// Decides whether the system is supported. If it may be, the logs of other programs are left out.
+    fn find_origin(&mut self) {
+        let has_metrics = self.system.is_some() || !self.samples.is_empty();
+        let logged = self.files.iter().map(|file| file.signs.origin()).max();
+        self.origin = logged.filter(|_| !has_metrics).unwrap_or(Origin::Supported);
+        if self.origin < Origin::Unnamed || self.is_recorded {
+            return;
+        }
+
+        for file in self.files.extract_if(.., |file| file.signs.origin() == Origin::Other) {
+            self.missing.push(format!("{}: left out, because it is the log of an unsupported system", file.name));
+        }
     }
 
     /// Returns the system that the logs mention most, or else the one whose format they have.
@@ -59,11 +81,16 @@ impl Input {
         self.missing.splice(..0, gaps);
     }
 
-    /// Turns the metrics beyond their limits into findings.
+    /// Turns the metrics beyond their limits into findings and warnings.
     fn take_gauges(&mut self) {
         for (server, (_, found)) in mem::take(&mut self.gauges) {
             let pages =
                 self.samples.iter().filter(|sample| sample.reachable && sample.server == server).count();
+            let (near, found): (Vec<_>, Vec<_>) = found.into_iter().partition(|finding| finding.weight == 0);
+            for warning in near.into_iter().filter(|near| found.iter().all(|fault| fault.cause != near.cause)) {
+                self.warnings.push(Warning { server: server.clone(), text: warning.text });
+            }
+
             let found = found.into_iter().filter(|finding| !finding.is_cumulative || pages < 2);
             self.findings.extend(found.map(|finding| Finding { server: server.clone(), ..finding }));
         }

@@ -5,6 +5,7 @@ pub mod checks;
 pub mod client;
 pub mod credentials;
 mod endpoint;
+mod expiry;
 
 use std::collections::BTreeSet;
 use std::net::ToSocketAddrs;
@@ -15,6 +16,7 @@ use raftlab_observe::System;
 use raftlab_units::{Failure, exit};
 
 use self::api::Member;
+use self::checks::Checks;
 use self::client::{Problem, authority};
 use self::credentials::{Credentials, Options};
 use self::endpoint::Endpoint;
@@ -70,6 +72,7 @@ impl Input {
         };
         before.retain(|member| after.iter().all(|other| other.id != member.id));
         self.removed = before.into_iter().map(|member| member.name).collect();
+        self.warnings.extend(in_parallel(&servers, expiry::warnings).into_iter().flatten());
         self.add_checks(servers, Ok(after));
         Ok(())
     }
@@ -89,6 +92,15 @@ impl Input {
             self.add_checks(servers, Err(why));
             return Ok(());
         }
+
+        // If logs are diagnosed instead, they must not hide that a server is silent or fails.
+        let is_broken = |server: &&Endpoint| {
+            let is_down = matches!(server.seen.silence, Some(Problem::Unreachable(_) | Problem::Hangs));
+            is_down || server.seen.refusals.iter().any(Problem::is_server_error)
+        };
+        let failed = servers.iter().filter(is_broken).map(|server| format!("{} does not serve", server.name()));
+        self.checks = Some(Checks { failed: failed.collect(), ..Checks::default() });
+
         let problem = |one: &Endpoint| {
             let problem = one.seen.refusals.first().or(one.seen.silence.as_ref()).unwrap_or(&why);
             format!("{}: {problem}{}", one.client.address, checks::advice(one, system, problem))

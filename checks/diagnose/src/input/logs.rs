@@ -1,10 +1,13 @@
 //! Files with logs, read in bounded memory, and split by server.
 //!
-//! [`formats`] knows how a line is wrapped, [`phrases`] what its words mean, and [`log`] what is kept of it.
+//! [`formats`] knows how a line is wrapped, [`phrases`] what its words mean, and [`log`] what is kept of it. [`wording`]
+//! reads the lines that the table does not know, and [`origin`] decides whether the system is supported.
 
-mod formats;
+pub mod formats;
 pub mod log;
+pub mod origin;
 pub mod phrases;
+pub mod wording;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufRead, Read};
@@ -15,6 +18,7 @@ use rayon::prelude::*;
 
 use self::formats::{Entry, Level};
 use self::log::Log;
+use self::origin::Signs;
 use crate::secrets::shorten;
 use crate::systems::Writer;
 
@@ -30,7 +34,8 @@ const SERVERS_MAX: usize = 32;
 /// The contents of a file with logs.
 #[derive(Default)]
 pub struct LogFile {
-    name: String,
+    pub name: String,
+    pub signs: Signs,
     pub logs: Vec<Log>,
     /// Number of lines that mention each system.
     pub mentions: BTreeMap<System, u64>,
@@ -77,11 +82,10 @@ impl LogFile {
         entry.mentions.iter().for_each(|system| *self.mentions.entry(*system).or_default() += 1);
         entry.rules.retain(|rule| rule.message.anywhere || !is_foreign);
         let is_known = entry.is_known || !entry.rules.is_empty();
-        let is_continued =
-            entry.text.is_empty() || entry.text.trim_start_matches(' ').starts_with(['\t', '|']);
+        self.signs.add(&entry);
         self.lines += 1;
         self.known += u64::from(is_known);
-        self.unknown += u64::from(!is_known && !is_continued);
+        self.unknown += u64::from(!is_known && !entry.is_continued());
         self.foreign += u64::from(is_foreign);
         if let Some(server) = entry.host.as_ref().map(|host| shorten(host, 100)) {
             let is_new = self.logs.len() < SERVERS_MAX && self.logs.iter().all(|log| log.server != server);

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 
-use super::logs::log::{Log, LogLine, Moment};
+use super::logs::log::{Log, LogLine, Moment, Transition};
 use super::{Input, RoleChange};
 
 /// Time in which a server still complains after its leader has reached it, in microseconds.
@@ -39,7 +39,7 @@ impl Input {
         for (log, mut lines) in logs.iter_mut().zip(all) {
             // The followers of hashicorp/raft do not log that they have a leader. Their leader does.
             let led = led.get(&log.server).map(|at_us| Moment { at_us: at_us + LATE_US, number: 0 });
-            mark_over(&mut lines, led, log.last);
+            mark_over(&mut lines, led, log);
             for line in
                 lines.iter_mut().filter(|line| !line.rule.over.is_empty() && !line.is("member-removed"))
             {
@@ -110,7 +110,8 @@ fn latest(logs: &[Vec<LogLine>], topic: &str) -> BTreeMap<String, u64> {
 
 /// Marks the lines of one log whose cause has ended: an event says so, they belong to planned work, or they stopped long ago.
 /// `led` is the last time at which a leader says that it reached this server.
-fn mark_over(lines: &mut [LogLine], led: Option<Moment>, end: Moment) {
+fn mark_over(lines: &mut [LogLine], led: Option<Moment>, log: &Log) {
+    let end = log.last;
     // The latest line of each topic: about any server, about a certain one, and about none.
     let mut latest = BTreeMap::from_iter(led.map(|moment| (("has-leader", Some(None)), moment)));
     for line in &*lines {
@@ -119,10 +120,15 @@ fn mark_over(lines: &mut [LogLine], led: Option<Moment>, end: Moment) {
             *moment = line.quote.moment.max(*moment);
         }
     }
+    // A new process repeats what still keeps it from its leader, once it has run for a while.
+    let restart = log.moments_of(Transition::Start).filter(|start| start.at_us + AFTERMATH_US < end.at_us).last();
     let (mut stopping_us, mut busy_us) = (None, None);
     for line in lines {
         if line.is("shutdown") || line.is("started") {
-            stopping_us = line.is("shutdown").then(|| line.at_us() + AFTERMATH_US);
+            // The line itself may have no time.
+            let stop = log.moments_of(Transition::Stop).find(|stop| stop.number == line.quote.moment.number);
+            let at_us = stop.map_or(line.at_us(), |stop| stop.at_us);
+            stopping_us = line.is("shutdown").then_some(at_us + AFTERMATH_US);
         }
         // Requests wait for a defragmentation, and are logged as slow when it ends.
         busy_us = line.is("defragmentation").then(|| line.at_us() + AFTERMATH_US).or(busy_us);
@@ -135,6 +141,8 @@ fn mark_over(lines: &mut [LogLine], led: Option<Moment>, end: Moment) {
         let is_stopping = !line.rule.over.is_empty() && Some(line.at_us()) < stopping_us;
         let last = latest[&(line.rule.topic, None)];
         let has_stopped = last.at_us + SILENT_US < end.at_us && last.number + SILENT_LINES < end.number;
-        line.is_over = has_ended || is_stopping || has_waited || has_stopped;
+        let is_of_earlier_run = line.rule.over.iter().any(|event| event == "has-leader")
+            && restart.is_some_and(|start| line.quote.moment.number < start.number);
+        line.is_over = has_ended || is_of_earlier_run || is_stopping || has_waited || has_stopped;
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::Args;
 use raftlab_cli::console::{Console, fit};
 use raftlab_cli::{Common, WriteOut};
-use raftlab_diagnose::{Credentials, Diagnosis, Health, Input, Options};
+use raftlab_diagnose::{Credentials, Diagnosis, Input, Options};
 use raftlab_live::directory;
 use raftlab_units::{Failure, exit};
 
@@ -57,7 +57,7 @@ impl DiagnoseArgs {
     }
 }
 
-/// Prints the diagnosis. The exit code is 3 if it is undecided.
+/// Prints the diagnosis. The exit code is 0 only if it has seen no fault.
 pub(super) fn diagnose(args: &DiagnoseArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
     if let Some(system) = &args.alerts {
         console.print(&raftlab_diagnose::alerts(system));
@@ -73,7 +73,7 @@ pub(super) fn diagnose(args: &DiagnoseArgs, common: &Common, console: &Console) 
         WriteOut::Simple => format!("{}\n", diagnosis.conclusion),
         WriteOut::Table => fit(&diagnosis.to_string()),
     });
-    Ok(if diagnosis.health == Health::Undecided { exit::INCOMPLETE } else { exit::OK })
+    Ok(diagnosis.health.exit_code())
 }
 
 /// Reads of a run only what an operator would have: its monitoring and the servers' logs.

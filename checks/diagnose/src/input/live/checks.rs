@@ -18,11 +18,15 @@ const CONTACT_MS: u64 = 3000;
 
 const ONLY_JSON: &str = "more than ten seconds of metrics: turn on Prometheus' format under `telemetry`";
 
+const PEER_TLS: &str = "the expiry of certificates between the servers: only those for clients were read";
+
 /// The results of the checks of running servers.
 #[derive(Clone, Debug, Default)]
 pub struct Checks {
     /// True if a server listed the members.
     pub has_members: bool,
+    /// Number of members, or 0 if they are not known.
+    pub members: usize,
     pub passed: Vec<String>,
     pub failed: Vec<String>,
     /// Checks that could not be made, and what to change.
@@ -38,6 +42,7 @@ impl Input {
         let unlisted = |why| format!("no list of members: {why}{}", advice(&servers[0], self.system, why));
         checks.open.extend(members.as_ref().err().map(unlisted));
         let all = members.unwrap_or_default();
+        checks.members = all.len();
         let judge =
             |member: &Member| Member { is_reached: contact(member, &servers, &all), ..member.clone() };
         let members: Vec<Member> = all.iter().map(judge).collect();
@@ -49,10 +54,12 @@ impl Input {
             .passed
             .extend(is_complete.then(|| format!("every member is accounted for ({})", members.len())));
         let passed = servers.iter().filter(|one| one.answers() && one.seen.refusals.is_empty());
-        let passed = listed(passed.filter(|one| one.seen.fault.is_none()).map(Endpoint::name));
+        let passed = passed.filter(|one| one.seen.fault.is_none() && one.client.server_errors().is_empty());
+        let passed = listed(passed.map(Endpoint::name));
         checks.passed.extend((!passed.is_empty()).then(|| format!("{passed}: own health check passed")));
         self.add_leader(&servers, members.len(), &mut checks);
         self.missing.extend(servers.iter().any(|one| one.seen.has_only_json).then(|| ONLY_JSON.into()));
+        self.missing.extend(servers.iter().any(|one| one.client.scheme == "https").then(|| PEER_TLS.into()));
         for mut server in servers {
             let member = members.iter().find(|member| server.is(member));
             self.add_health(&server, member.is_some(), &mut checks);
@@ -78,7 +85,13 @@ impl Input {
                 self.add_finding("certificate-expired", DECISIVE, &name, &problem.to_string());
             }
         }
-        let Some(check) = server.seen.fault else { return };
+        let Some(check) = server.seen.fault else {
+            let error = server.client.server_errors().values().next().cloned();
+            let silence = server.seen.refusals.iter().find(|problem| problem.is_silence());
+            checks.failed.extend(error.map(|error| format!("{name} answers with {error}")));
+            checks.failed.extend(silence.map(|_| format!("{name} does not answer its own health check")));
+            return;
+        };
         checks.failed.push(format!("{name} fails its own health check"));
         if let Some((cause, text)) = check.cause.as_deref().zip(check.say.as_ref()) {
             // A member that looks new has lost its data. To initialize it would found a second cluster.
@@ -100,7 +113,8 @@ impl Input {
                 ("server-down", "the other members have no contact with it")
             }
             // It may be catching up, or its own check says what is wrong.
-            _ => return checks.open.push(format!("no leader counts the member {name} as healthy")),
+            (_, Some(false)) => return checks.failed.push(format!("the member {name} answers, but its cluster misses it")),
+            (_, None) => return checks.open.push(format!("no leader counts the member {name} as healthy")),
         };
         checks.failed.push(format!("the member {name} is missing"));
         self.add_finding(cause, DECISIVE, &name, text);

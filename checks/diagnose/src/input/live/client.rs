@@ -1,8 +1,10 @@
 //! HTTP and TLS to one server. Certificates are always verified, and redirects and proxies are never followed.
 
+use std::collections::BTreeMap;
 use std::io::ErrorKind::{BrokenPipe, ConnectionReset, UnexpectedEof};
 use std::net::{TcpStream, ToSocketAddrs};
 use std::path::Path;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use raftlab_units::Failure;
@@ -17,6 +19,7 @@ use ureq::unversioned::transport::{DefaultConnector, NextTimeout};
 use ureq::{Agent, Error};
 
 use super::credentials::Credentials;
+use crate::input::logs::wording::is_about_contact;
 use crate::secrets::shorten;
 
 /// Time that a server may take for a request. A slower one counts as silent.
@@ -54,6 +57,8 @@ pub struct Client {
     base: String,
     /// Name and value of the header with a token.
     pub header: Option<(String, String)>,
+    /// The answers by which the server has reported a failure of its own, by their paths.
+    server_errors: Mutex<BTreeMap<String, Problem>>,
 }
 
 /// Connects to one address, whatever the host of the URL is.
@@ -79,7 +84,7 @@ impl Client {
         let config = if scheme == "https" { config.tls_config(tls_config(tls)?) } else { config };
         let config = config.timeout_global(Some(timeout)).build();
         let agent = Agent::with_parts(config, DefaultConnector::new(), resolver);
-        Ok(Client { agent, scheme, address, base, header: None })
+        Ok(Client { agent, scheme, address, base, header: None, server_errors: Mutex::default() })
     }
 
     /// Sends a GET, or a POST if there is a body. Returns the status and the body of the answer.
@@ -94,7 +99,24 @@ impl Client {
             let body = answer.body_mut().with_config().limit(ANSWER_BYTES_MAX).lossy_utf8(true);
             body.read_to_string().map(|text| (answer.status().as_u16(), text))
         };
-        exchange().map_err(|error| self.problem(&error))
+        let (status, text) = exchange().map_err(|error| self.problem(&error))?;
+        self.note_status(status, path, &text);
+        Ok((status, text))
+    }
+
+    /// Remembers a failure of the server. One that a restart or an election explains ends with the next good answer.
+    fn note_status(&self, status: u16, path: &str, text: &str) {
+        let mut errors = self.server_errors();
+        let problem = (status >= 500).then(|| Problem::status(status, path, text));
+        if let Some(problem) = problem.filter(Problem::is_server_error) {
+            errors.insert(path.to_string(), problem);
+        } else if errors.get(path).is_some_and(Problem::may_pass) {
+            errors.remove(path);
+        }
+    }
+
+    pub fn server_errors(&self) -> MutexGuard<'_, BTreeMap<String, Problem>> {
+        self.server_errors.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the body of a successful answer.
@@ -141,6 +163,19 @@ impl Client {
 impl Problem {
     pub fn status(status: u16, path: &str, text: &str) -> Problem {
         Problem::Status(status, path.into(), shorten(text.trim(), 200).replace('\n', " "))
+    }
+
+    /// Returns whether the server reports a failure of its own. Some versions refuse access with such a status, too.
+    pub fn is_server_error(&self) -> bool {
+        let Problem::Status(500 | 502.., _, text) = self else { return false };
+        let text = text.to_lowercase();
+        !["permission denied", "acl not found", "auth: "].iter().any(|refusal| text.contains(refusal))
+    }
+
+    /// Returns whether a server answers like this for a moment while it starts, or while leadership moves.
+    fn may_pass(&self) -> bool {
+        let Problem::Status(status, _, text) = self else { return false };
+        *status == 503 || text.contains("sealed") || is_about_contact(text)
     }
 
     /// Returns whether the problem may be that the server is down or paused, and not one of access.

@@ -53,6 +53,8 @@ impl Endpoint {
         let (client, mut seen) = (Client::new(url, &tls, TIMEOUT)?, Seen::default());
         let system = api::recognize(&client);
         seen.note(system.clone());
+        // Most of those requests were meant for other systems.
+        client.server_errors().clear();
         Ok(Endpoint { client, tls, is_named, is_guessed: !url.contains("://"), system, seen })
     }
 

@@ -14,6 +14,8 @@ use regex::{Regex, RegexSet};
 use serde_json::{Map, Value};
 
 use super::phrases::{PHRASES, Rule};
+use super::wording;
+use crate::secrets::is_secret_name;
 use crate::systems::{SYSTEMS, Writer, regex};
 
 /// Maximum number of wrappings around a line.
@@ -46,6 +48,7 @@ pub enum Level {
 
 /// Everything that a line says by itself.
 #[derive(Default)]
+#[expect(clippy::struct_excessive_bools, reason = "independent observations")]
 pub struct Entry {
     /// The message. The fields of a line in JSON follow it as `key=value`.
     pub text: String,
@@ -53,12 +56,21 @@ pub struct Entry {
     module: String,
     pub host: Option<String>,
     pub program: Option<String>,
+    /// The name that a supervisor or the program itself has put in brackets.
+    pub tag: Option<String>,
     /// The outermost time that has a year, in microseconds since 1970: wrappings give one to every line, in one zone.
     pub time_us: Option<u64>,
     /// The time of syslog, which has no year.
     pub clock: Option<String>,
     pub level: Level,
+    /// True if the line states its level. Otherwise its words decide.
+    pub has_level: bool,
+    /// The duration of the slow request that it reports, in microseconds.
+    pub slow_request_us: Option<u64>,
     pub writer: Option<Writer>,
+    /// True if only its writer has this format, and true if no supported system has it.
+    pub has_unique_format: bool,
+    pub has_other_format: bool,
     /// True if any part of the line has a known format.
     pub is_known: bool,
     /// The systems that it mentions, and the messages of the table that it has.
@@ -82,7 +94,15 @@ impl Entry {
             }
         }
         let event = entry.text.contains("event={").then(|| Event::from_log_line(line.trim())).flatten();
+        if entry.writer.is_none()
+            && let Some(level) = wording::stated_level(&entry.text)
+        {
+            entry.level = level;
+            entry.has_level = true;
+            entry.has_other_format = event.is_none() && !entry.text.contains("raftlab");
+        }
         if let Some(event) = &event {
+            entry.has_level = true;
             (entry.text, entry.module, entry.is_known) = (event.to_string(), "raftlab".into(), true);
         }
         // The runtime of Go, and a server that cannot start, write no level.
@@ -93,6 +113,7 @@ impl Entry {
         if is_last && entry.level == Level::Info || matches!(kind, Some(EventKind::Panicked { .. })) {
             (entry.level, entry.is_known) = (Level::Fatal, true);
         }
+        entry.read_wording();
         let program = entry.program.as_deref().unwrap_or_default();
         (entry.mentions, entry.rules) = PHRASES.search([&entry.text, &entry.module, program]);
         if let Some(EventKind::Stopping { .. }) = kind {
@@ -106,6 +127,28 @@ impl Entry {
         entry
     }
 
+    /// Returns whether the line is empty, or continues the line before.
+    pub fn is_continued(&self) -> bool {
+        self.text.is_empty() || self.text.trim_start_matches(' ').starts_with(['\t', '|'])
+    }
+
+    /// Raises the level if the words report a failure or a slow request.
+    fn read_wording(&mut self) {
+        if self.is_continued() {
+            return;
+        }
+
+        let has_failed = !self.has_level && wording::reports_failure(&self.text);
+        if has_failed || wording::reports_server_error(&self.text) {
+            self.level = self.level.max(Level::Error);
+        }
+
+        self.slow_request_us = wording::slow_request_us(&self.text);
+        if self.slow_request_us.is_some() {
+            self.level = self.level.max(Level::Warning);
+        }
+    }
+
     fn unwrap_prefix(&mut self) -> Option<()> {
         let text = self.text.trim_start_matches([' ', '\0']);
         let at = PREFIXES.0.matches(text).iter().next()?;
@@ -117,13 +160,18 @@ impl Entry {
                 "program" => self.program = Some(part.as_str().into()),
                 "time" => self.time_us = self.time_us.or_else(|| time_us(part.as_str())),
                 "clock" => self.clock = Some(part.as_str().into()),
-                "level" => self.level = Level::of(Some(part.as_str())),
+                "tag" => self.tag = Some(part.as_str().into()),
+                "level" => {
+                    self.level = Level::of(Some(part.as_str()));
+                    self.has_level = true;
+                }
                 _ => end = part.start(),
             }
         }
         let start = self.text.len() - text[end..].trim_start_matches(' ').len();
         self.text.drain(..start);
         self.writer = SYSTEMS.prefixes[at].writer;
+        self.has_unique_format = SYSTEMS.prefixes[at].unique;
         Some(())
     }
 
@@ -132,11 +180,14 @@ impl Entry {
         let Ok(mut fields) = serde_json::from_str::<Map<String, Value>>(text) else {
             // Terminals and pagers cut long lines off. What is left can still be searched.
             self.level = Level::of(text.strip_prefix("{\"level\":\""));
+            self.has_level = text.starts_with("{\"level\":");
             self.writer = text.starts_with("{\"level\":").then_some(Writer::Etcd);
             self.text = text.replace("\":", "=").replace(",\"", " ").replace(['"', '\\'], "");
             return self.writer.map(drop);
         };
         self.writer = fields.contains_key("@message").then_some(Writer::Hashicorp);
+        // logrus writes these fields. The supported systems use other libraries for JSON.
+        self.has_other_format = fields.contains_key("msg") && fields.contains_key("time") && !fields.contains_key("ts");
         let mut take = |names: &[&str]| names.iter().find_map(|name| fields.remove(*name)).map(words);
         let time = take(&["__REALTIME_TIMESTAMP", "ts", "@timestamp", "time"]);
         self.time_us = self.time_us.or_else(|| time_us(&time?));
@@ -150,13 +201,18 @@ impl Entry {
             return Some(());
         }
         self.text = take(&["msg", "@message", "message"])?;
-        self.level = Level::of(take(&["level", "@level"]).as_deref());
+        let level = take(&["level", "@level"]);
+        self.level = Level::of(level.as_deref());
+        self.has_level = level.is_some();
         self.module = take(&["caller", "@module"]).unwrap_or_default();
         self.writer.get_or_insert(Writer::Etcd);
         // The error comes first, because a long line is shortened.
         self.text.extend(take(&["error"]).map(|error| format!(" error={error}")));
         for (name, value) in fields.into_iter().filter(|(name, _)| !FRAME.contains(&name.as_str())) {
-            self.text.extend([" ", &name, "=", &words(value)]);
+            // Without its quotes, only the first word of a secret could be recognized later.
+            let value = words(value);
+            let is_secret = value.contains(' ') && is_secret_name(&name);
+            self.text.extend([" ", &name, "=", if is_secret { "***" } else { &value }]);
         }
         Some(())
     }
@@ -168,7 +224,7 @@ fn words(value: Value) -> String {
 }
 
 impl Level {
-    fn of(name: Option<&str>) -> Level {
+    pub(super) fn of(name: Option<&str>) -> Level {
         match name.and_then(|name| name.bytes().next()).map(|letter| letter.to_ascii_lowercase()) {
             Some(b'w') => Level::Warning,
             Some(b'e') => Level::Error,

@@ -8,6 +8,7 @@ use raftlab_observe::Role;
 
 use super::formats::{Entry, Level, clock_us};
 use super::phrases::Rule;
+use super::wording::is_about_contact;
 use crate::input::RoleChange;
 use crate::secrets::{hide, shorten};
 
@@ -21,6 +22,13 @@ const PATTERN_WORDS: usize = 15;
 const KINDS_MAX: usize = 200;
 /// Number of lines that are kept of each kind.
 const LINES_OF_A_KIND: usize = 20;
+/// Number of moments that are kept of each pattern of errors, and number of transitions.
+const MOMENTS_MAX: usize = 200;
+const TRANSITIONS_MAX: usize = 2000;
+
+/// The events by which a server shows that it has found the others, or that its leader or its peers have changed.
+const CONTACT_EVENTS: [&str; 9] =
+    ["has-leader", "ready", "unsealed", "peer-back", "peer-seen", "peer-restarted", "replicating", "transfer", "member-left"];
 
 /// A line of a log, and where it is.
 #[derive(Clone, Debug)]
@@ -57,6 +65,23 @@ pub struct LogLine {
 pub struct Errors {
     pub first: Quote,
     pub count: u64,
+    /// The moments of the latest of them.
+    pub moments: VecDeque<Moment>,
+    pub level: Level,
+    /// The cause whose message they have, if the table knows them.
+    pub cause: Option<&'static str>,
+    pub is_about_contact: bool,
+    /// The longest duration in microseconds, if they report slow requests.
+    pub slowest_us: Option<u64>,
+}
+
+/// A regular change in the life of a server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Transition {
+    Start,
+    Stop,
+    /// It has found a leader or a peer, or a member has left in the regular way.
+    Contact,
 }
 
 /// The lines of one server in one file.
@@ -72,14 +97,17 @@ pub struct Log {
     /// The last line, and the last that shows that the server worked.
     pub last: Moment,
     pub recovered: Option<Moment>,
-    /// The last fatal line, and the last error that the table does not know.
+    /// The last fatal line.
     pub fatal: Option<Quote>,
-    pub error: Option<Moment>,
+    /// The latest transitions, in the order of the file.
+    pub transitions: VecDeque<(Moment, Transition)>,
     /// The warnings and errors, by their pattern.
     pub errors: HashMap<String, Errors>,
     kinds: HashMap<(usize, Option<String>), VecDeque<LogLine>>,
     /// True once a line had a time with a year.
     is_dated: bool,
+    /// True if the latest transition has no time yet.
+    is_transition_undated: bool,
     /// The latest time without a year, which is slow to convert.
     clock: Option<String>,
 }
@@ -96,13 +124,11 @@ impl Log {
         let is = |topic: &str| entry.rules.iter().any(|rule| rule.topic == topic);
         if entry.level == Level::Fatal {
             self.fatal = Some(quote());
-        } else if entry.level > Level::Info && !is_foreign && !is("harmless") {
-            self.error =
-                (entry.level == Level::Error && entry.rules.is_empty()).then_some(moment).or(self.error);
-            self.errors.entry(pattern(text)).or_insert_with(|| Errors { first: quote(), count: 0 }).count +=
-                1;
-            self.forget_rare_errors();
         }
+        if entry.level == Level::Fatal || entry.level > Level::Info && !is_foreign && !is("harmless") {
+            self.add_error(entry, moment, quote);
+        }
+        self.add_transition(entry, moment);
         if is("role") || is("has-leader") {
             self.add_role(moment.at_us, text);
         }
@@ -122,6 +148,68 @@ impl Log {
         }
     }
 
+    fn add_error(&mut self, entry: &Entry, moment: Moment, quote: impl Fn() -> Quote) {
+        // Slow requests, and lines of a higher level, must not hide among harmless lines with the same words.
+        let is_slow = entry.slow_request_us.is_some();
+        let cause = entry.rules.iter().find(|rule| rule.is_cause).map(|rule| rule.topic);
+        let key = format!("{:?} {is_slow} {cause:?} {}", entry.level, pattern(&entry.text));
+        let errors = self.errors.entry(key).or_insert_with(|| Errors {
+            first: quote(),
+            count: 0,
+            moments: VecDeque::new(),
+            level: entry.level,
+            cause,
+            is_about_contact: entry.level < Level::Fatal && is_about_contact(&entry.text),
+            slowest_us: None,
+        });
+
+        errors.count += 1;
+        errors.slowest_us = errors.slowest_us.max(entry.slow_request_us);
+        if errors.moments.len() == MOMENTS_MAX {
+            errors.moments.pop_front();
+        }
+        errors.moments.push_back(moment);
+        self.forget_rare_errors();
+    }
+
+    fn add_transition(&mut self, entry: &Entry, moment: Moment) {
+        // HashiCorp's servers announce a start or a stop without a time. It is that of the next line.
+        let has_time = entry.time_us.is_some() || entry.clock.is_some();
+        if let Some((last, _)) = self.transitions.back_mut().filter(|_| self.is_transition_undated && has_time) {
+            last.at_us = moment.at_us;
+            self.is_transition_undated = false;
+        }
+
+        let is = |topic: &str| entry.rules.iter().any(|rule| rule.topic == topic);
+        let kind = if is("started") {
+            Transition::Start
+        } else if is("shutdown") {
+            Transition::Stop
+        } else if CONTACT_EVENTS.into_iter().any(is) {
+            Transition::Contact
+        } else {
+            return;
+        };
+
+        // One transition often has several lines.
+        let is_same = |(last, last_kind): &(Moment, Transition)| {
+            *last_kind == kind && kind != Transition::Start && moment.at_us < last.at_us + 1_000_000
+        };
+        if self.transitions.back().is_some_and(is_same) {
+            return;
+        }
+        if self.transitions.len() == TRANSITIONS_MAX {
+            self.transitions.pop_front();
+        }
+        self.transitions.push_back((moment, kind));
+        self.is_transition_undated = kind != Transition::Contact && !has_time;
+    }
+
+    /// Returns the moments of the transitions of one kind.
+    pub fn moments_of(&self, kind: Transition) -> impl Iterator<Item = Moment> {
+        self.transitions.iter().filter(move |(_, other)| *other == kind).map(|(moment, _)| *moment)
+    }
+
     /// Takes the lines with messages of the table, in the order of the file.
     pub fn take_lines(&mut self) -> Vec<LogLine> {
         let mut lines: Vec<LogLine> = self.kinds.drain().flat_map(|(_, lines)| lines).collect();
@@ -134,7 +222,7 @@ impl Log {
         if let Some(first_us) = entry.time_us.filter(|_| !self.is_dated) {
             // The year of the lines before was a guess.
             let kept = self.kinds.values_mut().flatten().map(|line| &mut line.quote).chain(&mut self.fatal);
-            let moments = kept.map(|quote| &mut quote.moment).chain(&mut self.error);
+            let moments = kept.map(|quote| &mut quote.moment);
             moments.for_each(|moment| moment.at_us = moment.at_us.min(first_us));
             self.is_dated = true;
         }
@@ -151,8 +239,11 @@ impl Log {
     /// Forgets the rarer half of the patterns if there are too many. One that comes back is counted a little too low.
     fn forget_rare_errors(&mut self) {
         if self.errors.len() > KINDS_MAX {
-            let median = crate::facts::median(self.errors.values().map(|errors| errors.count));
-            self.errors.retain(|_, errors| Some(errors.count) > median);
+            // A flood of different warnings must not push out an error, or leave nothing at all.
+            let rank = |errors: &Errors| (errors.level, errors.count, errors.first.moment.number);
+            let mut ranks: Vec<_> = self.errors.values().map(rank).collect();
+            ranks.sort_unstable();
+            self.errors.retain(|_, errors| rank(errors) >= ranks[ranks.len() / 2]);
         }
     }
 

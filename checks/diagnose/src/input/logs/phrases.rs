@@ -28,6 +28,8 @@ pub struct Rule {
     /// Name of its cause or event.
     pub topic: &'static str,
     pub message: &'static Message,
+    /// True if its topic is a cause, and false if it is an event.
+    pub is_cause: bool,
     /// The events that end its cause.
     pub over: &'static [String],
     has: Vec<Vec<usize>>,
@@ -55,6 +57,7 @@ impl Phrases {
                 let not = message.not.as_deref().map(&mut number).unwrap_or_default();
                 rules.push(Rule {
                     topic,
+                    is_cause: !TABLE.events.contains_key(topic),
                     message,
                     over,
                     has,

@@ -1,0 +1,102 @@
+//! Finds the certificates that expire soon: those that a server presents, and those with which it is asked.
+
+use std::io::Write;
+use std::net::{TcpStream, ToSocketAddrs};
+use std::path::Path;
+use std::sync::{Arc, LazyLock};
+
+use jiff::civil::DateTime;
+use jiff::tz::TimeZone;
+use jiff::{SignedDuration, Timestamp};
+use regex::bytes::Regex;
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use rustls::{ClientConfig, ClientConnection, RootCertStore};
+
+use super::client::TIMEOUT;
+use super::credentials::Credentials;
+use super::endpoint::Endpoint;
+use crate::input::Warning;
+
+/// Time before its expiry from which on a certificate is reported.
+const NOTICE: SignedDuration = SignedDuration::from_hours(30 * 24);
+
+/// The field `validity` of a certificate in DER: two times, each with a year of two or four digits (RFC 5280, 4.1.2.5).
+static VALIDITY: LazyLock<Regex> = LazyLock::new(|| {
+    let time = r"(?:\x17\x0d|\x18\x0f)([0-9]{12}|[0-9]{14})Z";
+    Regex::new(&format!(r"(?-u)\x30[\x1e\x20\x22]{time}{time}")).expect("it is valid")
+});
+
+/// Returns a warning for each certificate that expires soon. A server without TLS has none.
+pub fn warnings(server: &Endpoint) -> Vec<Warning> {
+    if server.client.scheme != "https" || !server.answers() {
+        return Vec::new();
+    }
+
+    let chain = presented(&server.client.address, &server.tls).unwrap_or_default();
+    let mut expiries = vec![(server.name(), "the certificate".to_string(), expiries_of(&chain).min())];
+    if let Some(path) = &server.tls.cacert {
+        // While an authority is replaced, the file has both the old and the new one.
+        let latest = expiries_of(&read(path)).max();
+        expiries.push((String::new(), format!("the authority in {}", path.display()), latest));
+    }
+    if let Some(path) = &server.tls.cert {
+        let earliest = expiries_of(&read(path)).min();
+        expiries.push((String::new(), format!("the client certificate {}", path.display()), earliest));
+    }
+
+    let limit = Timestamp::now() + NOTICE;
+    let warn = |(server, what, expiry): (String, String, Option<Timestamp>)| {
+        let date = expiry.filter(|expiry| *expiry < limit)?.strftime("%F %R");
+        Some(Warning { server, text: format!("{what} expires on {date} UTC, so renew it") })
+    };
+    expiries.into_iter().filter_map(warn).collect()
+}
+
+fn read(path: &Path) -> Vec<CertificateDer<'static>> {
+    CertificateDer::pem_file_iter(path).into_iter().flatten().flatten().collect()
+}
+
+fn expiries_of(certificates: &[CertificateDer<'_>]) -> impl Iterator<Item = Timestamp> {
+    certificates.iter().filter_map(|der| {
+        let digits = str::from_utf8(VALIDITY.captures(der)?.get(2)?.as_bytes()).ok()?;
+        let century = if digits.len() == 12 { "20" } else { "" };
+        let time = DateTime::strptime("%Y%m%d%H%M%S", format!("{century}{digits}")).ok()?;
+        TimeZone::UTC.to_timestamp(time).ok()
+    })
+}
+
+/// Returns the verified chain of a server. The HTTP client does not show it, so this makes a connection of its own.
+fn presented(address: &str, tls: &Credentials) -> Option<Vec<CertificateDer<'static>>> {
+    let host = address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']']);
+    let name = ServerName::try_from(tls.server_name.as_deref().unwrap_or(host).to_string()).ok()?;
+    let mut connection = ClientConnection::new(Arc::new(config(tls)?), name).ok()?;
+
+    let mut sockets = address.to_socket_addrs().or_else(|_| (host, 443).to_socket_addrs()).ok()?;
+    let mut stream = sockets.find_map(|socket| TcpStream::connect_timeout(&socket, TIMEOUT).ok())?;
+    stream.set_read_timeout(Some(TIMEOUT)).ok()?;
+    connection.complete_io(&mut stream).ok()?;
+    let chain = connection.peer_certificates()?.to_vec();
+
+    // A connection that ends without a request would leave a warning in the server's log.
+    let request = format!("GET /version HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n");
+    let mut exchange = rustls::Stream::new(&mut connection, &mut stream);
+    let _ = exchange.write_all(request.as_bytes());
+    let _ = std::io::copy(&mut std::io::Read::take(exchange, 4096), &mut std::io::sink());
+    Some(chain)
+}
+
+fn config(tls: &Credentials) -> Option<ClientConfig> {
+    let trusted = tls.cacert.as_deref().map_or_else(|| rustls_native_certs::load_native_certs().certs, read);
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(trusted);
+
+    #[expect(deprecated, reason = "the same provider as the HTTP client's")]
+    let provider = rustls::crypto::ring::default_provider().into();
+    let builder = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions().ok()?;
+    let builder = builder.with_root_certificates(roots);
+    match tls.cert.as_ref().zip(tls.key.as_ref()) {
+        Some((cert, key)) => builder.with_client_auth_cert(read(cert), PrivateKeyDer::from_pem_file(key).ok()?).ok(),
+        None => Some(builder.with_no_client_auth()),
+    }
+}

@@ -73,7 +73,7 @@ impl Impact {
             // Without scrapes, a server that follows itself may just have been started again.
             let is_other = facts.has_scrapes() || change.from.server != change.to.server;
             self.add(
-                change.reason == Reason::Lost && is_other,
+                change.reason == Reason::Lost && is_other && !planned::is_unwitnessed(facts, change),
                 format!("{from} {how} at {lost}; {to} was elected at {elected}"),
             );
         }

@@ -50,15 +50,29 @@ pub fn reason(facts: &Facts, change @ Change { from, to, gap, window, .. }: &Cha
 /// or isolated one time out seconds later.
 fn left_after_handover(facts: &Facts, change: &Change) -> bool {
     let old = &change.from.server;
-    if facts.has_scrapes() || facts.input.logs.iter().any(|log| log.server == *old) {
+    if !is_hearsay(facts, change) {
         return false;
     }
 
     let elected_us = change.gap.until_us;
-    let around = elected_us.saturating_sub(BEFORE_HANDOVER_US)..=elected_us + EXIT_US;
+    let returns = facts.lines("peer-back").filter(|line| line.at() == Some(old)).map(LogLine::at_us);
+    let connected_us = returns.filter(|at_us| *at_us < elected_us).max().unwrap_or(0);
+    let around = elected_us.saturating_sub(BEFORE_HANDOVER_US).max(connected_us)..=elected_us + EXIT_US;
     let mut losses = facts.lines("server-down").filter(|line| line.at() == Some(old));
     let first = losses.find(|line| around.contains(&line.at_us()));
     first.is_some_and(|line| line.at_us() >= elected_us && !line.quote.text.contains("timeout"))
+}
+
+/// Returns whether only the logs of other servers tell of the old leader.
+fn is_hearsay(facts: &Facts, change: &Change) -> bool {
+    !facts.has_scrapes() && facts.input.logs.iter().all(|log| log.server != change.from.server)
+}
+
+/// Returns whether a server has only found a new leader after its own restart. Then nothing shows how the old one ended.
+pub fn is_unwitnessed(facts: &Facts, change: &Change) -> bool {
+    let elected_us = change.gap.until_us;
+    let before = elected_us.saturating_sub(3 * facts.election_us).max(change.from.span.from_us)..=elected_us;
+    is_hearsay(facts, change) && facts.lines("started").any(|line| before.contains(&line.at_us()))
 }
 
 /// Returns whether leadership moved once without any sign of a fault, in a system whose metrics do not count transfers.

@@ -7,7 +7,7 @@ use raftlab_units::format::duration;
 use serde_json::Value;
 
 use super::{Finding, Input};
-use crate::table::{Gauge, TABLE};
+use crate::table::{Gauge, TABLE, Weight};
 
 /// Least number of measurements from which a mean or a share is taken.
 const MEASUREMENTS_MIN: f64 = 5.0;
@@ -29,6 +29,8 @@ pub fn findings(page: &Page<'_>) -> Vec<Finding> {
         let is_beyond = value >= gauge.at_least.unwrap_or(f64::MAX) || Some(value) <= gauge.at_most;
         let (weight, is_cumulative) = (gauge.weight.of(1), gauge.slower_than.is_some());
         let value = if gauge.of.is_some() || is_cumulative { value * 100.0 } else { value };
+        // Servers with nearly the same value share one warning.
+        let value = if gauge.weight == Weight::Warning { value.floor() } else { value };
         let text = gauge
             .say
             .replace("{value}", &((value * 100.0).round() / 100.0).to_string())

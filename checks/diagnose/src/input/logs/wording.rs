@@ -44,7 +44,7 @@ static WAITING: LazyLock<Regex> = LazyLock::new(|| regex("(?i-u)[?&](?:index|wai
 static CONTACT: LazyLock<Regex> = LazyLock::new(|| {
     regex(
         "(?i-u)peer|rpc|stream|dial|connect|contact|transport|alpn|raft-net|serf|member[ l]|join|challenge|\
-         server health|leader|stepping down|active node|election|vote|dequeue|previous log|old log",
+         tcp |autopilot|server health|leader|stepping down|active node|election|vote|dequeue|previous log|old log",
     )
 });
 

@@ -25,7 +25,7 @@ pub struct Common {
     /// Print no progress on stderr
     #[arg(short, long, global = true)]
     pub quiet: bool,
-    /// Print tables of search levels and actions, and a log on stderr (`RUST_LOG` selects what is logged)
+    /// Print more: all of a diagnosis, tables of search levels and actions, and a log on stderr (`RUST_LOG` selects what is logged)
     #[arg(short, long, global = true, action = clap::ArgAction::Count)]
     pub verbose: u8,
     /// Seed for random choices [default: random, and printed; 1 for simulated scenarios]

@@ -21,7 +21,8 @@ pub use self::network::FLAPS;
 pub use self::processes::silent;
 use crate::evidence::{Confidence, Evidence, STRONG, Sign};
 use crate::facts::{Data, Facts};
-use crate::table::{Cause, Step, TABLE};
+use crate::repair::Plan;
+use crate::table::{Cause, TABLE};
 
 /// A function that collects evidence for and against a cause.
 type Examine = fn(&Facts, &mut Evidence);
@@ -63,6 +64,7 @@ const COMPARED: &[(&str, Examine)] = &[
     ("stale-voters", messages::stale_voters),
     ("slow-disk", messages::slow_disk),
     ("other-cluster", members::other_cluster),
+    ("data-differs", messages::data_differs),
 ];
 
 /// A cause and the evidence about it.
@@ -78,8 +80,9 @@ pub struct Assessment {
     pub evidence: Evidence,
     /// Names of the other named causes of which this one is a consequence.
     pub follows_from: Vec<&'static str>,
-    /// Steps for an operator of the diagnosed system, in order.
-    pub next: Vec<Step>,
+    /// Advice for an operator of the diagnosed cluster. Empty unless the cause is named.
+    #[serde(flatten)]
+    pub plan: Plan,
     /// True if a server states the cause, in a log, an alarm or a gauge.
     #[serde(skip)]
     pub(crate) is_stated: bool,
@@ -112,6 +115,7 @@ pub fn assess(facts: &Facts, has_impact: bool) -> Vec<Assessment> {
     for one in all.iter_mut().filter(|one| one.is_named()) {
         let reasons = roots.iter().filter(|root| root.leads_to.contains(&one.cause.name));
         one.follows_from = reasons.map(|root| root.name.as_str()).collect();
+        one.plan = Plan::of(one.cause, &one.evidence.servers, facts.system, &facts.input);
     }
     // A fatal message has one line, and a slow disk has thousands. So among the stated causes, the table's order decides.
     all.sort_by_key(|one| {
@@ -147,7 +151,8 @@ fn trust_excerpt(all: &mut [Assessment], facts: &Facts) {
 
     // A line that fits several causes does not choose between them.
     let is_shared = |sign: &Sign| signs.iter().filter(|text| **text == sign.text).count() > 1;
-    let is_ambiguous = |evidence: &Evidence| evidence.pro.iter().filter(|sign| sign.weight >= STRONG).all(is_shared);
+    let is_ambiguous =
+        |evidence: &Evidence| evidence.pro.iter().filter(|sign| sign.weight >= STRONG).all(is_shared);
     let best = best.filter(|best| best.evidence.contra.is_empty() && !is_ambiguous(&best.evidence));
     if let Some(one) = best.filter(|one| is_excerpt && one.evidence.confidence() == Confidence::Possible) {
         one.evidence.pro(STRONG, "no other known cause shows as clearly in this excerpt");
@@ -166,9 +171,10 @@ impl Assessment {
         if evidence.missing.is_some() {
             evidence.contra.clear();
         }
-        let (confidence, next) = (Confidence::RuledOut, cause.steps(facts.system));
+        let confidence = Confidence::RuledOut;
+        let plan = Plan::default();
         let mut one =
-            Assessment { cause, confidence, evidence, follows_from: Vec::new(), next, is_stated: false };
+            Assessment { cause, confidence, evidence, follows_from: Vec::new(), plan, is_stated: false };
         let mut stated = Evidence::default();
         for finding in facts.input.findings.iter().filter(|finding| finding.cause == cause.name) {
             let server = Some(&finding.server).filter(|server| !server.is_empty());

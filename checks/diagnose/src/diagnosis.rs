@@ -10,15 +10,17 @@ use raftlab_units::format::duration;
 use serde::Serialize;
 
 use crate::causes::{Assessment, assess, earlier};
+use crate::cluster::{self, Member};
 use crate::evidence::Confidence;
 use crate::facts::{Facts, grouped, listed, planned};
 use crate::impact::Impact;
 use crate::input::Input;
 use crate::input::logs::formats::Level;
 use crate::input::logs::origin::Origin;
+use crate::repair::{Plan, Step, StepKind};
 use crate::secrets::hide;
+use crate::summary::member_table;
 use crate::symptoms::{Symptom, symptoms};
-use crate::table::{Step, StepKind};
 
 /// Number of patterns of errors that are listed.
 const ERRORS_MAX: usize = 5;
@@ -26,7 +28,8 @@ const ERRORS_MAX: usize = 5;
 /// Number of lines of a section that are printed. The JSON has all.
 const LINES_MAX: usize = 20;
 
-const UNSUPPORTED: &str = "unsupported: this is not recognized as a log of etcd, Consul, Nomad, Vault or raftlab";
+const UNSUPPORTED: &str =
+    "unsupported: this is not recognized as a log of etcd, Consul, Nomad, Vault or raftlab";
 
 const UNNAMED: &str =
     "the system: no line shows it, so no commands are printed. Pass the log from the server's start on";
@@ -40,6 +43,8 @@ pub struct Diagnosis {
     pub health: Health,
     /// The result in one line: the named causes and their consequences, or that there are none.
     pub conclusion: String,
+    /// The members of the running cluster, or else the servers that the files show.
+    pub members: Vec<Member>,
     /// All known causes with their evidence: the named ones first, and of those the roots. Most are usually ruled out.
     pub causes: Vec<Assessment>,
     /// Impact on users and operators. Empty if the cluster is healthy.
@@ -91,7 +96,7 @@ impl Health {
     pub fn exit_code(self) -> u8 {
         match self {
             Health::Healthy | Health::NoFault => exit::OK,
-            Health::Explained => 1 /*FAULT*/,
+            Health::Explained => 1,
             Health::Undecided => exit::INCOMPLETE,
             Health::Unsupported => exit::DATA,
         }
@@ -105,7 +110,7 @@ impl Health {
             Health::Unsupported
         } else if has_impact && causes[0].is_named() || is_stated(Confidence::Likely) {
             Health::Explained
-        } else if !has_impact && facts.is_confirmed() {
+        } else if !has_impact && facts.is_confirmed() && facts.input.cluster.uncompared.is_none() {
             Health::Healthy
         } else if has_impact || is_stated(Confidence::Possible) {
             Health::Undecided
@@ -132,7 +137,7 @@ impl Diagnosis {
         // The repair of one system can destroy the data of another.
         let is_supported = facts.input.origin == Origin::Supported;
         if !is_supported {
-            causes.iter_mut().for_each(|cause| cause.next.clear());
+            causes.iter_mut().for_each(|cause| cause.plan = Plan::default());
         }
 
         let fatal =
@@ -143,13 +148,14 @@ impl Diagnosis {
             health,
             conclusion: String::new(),
             earlier: ended,
+            members: cluster::members(&facts),
             causes,
             impact,
             warnings: warnings(&facts),
             planned: planned::work(&facts),
             notes,
             confirmed: checks.passed,
-            unconfirmed: checks.open,
+            unconfirmed: checks.open.into_iter().chain(facts.input.cluster.uncompared.clone()).collect(),
             last_fatal: fatal.map(ToString::to_string),
             errors: errors(&facts),
             symptoms: symptoms(&facts),
@@ -171,11 +177,11 @@ impl Diagnosis {
         self.with_confidence(Confidence::Likely)
     }
 
-    fn with_confidence(&self, least: Confidence) -> impl Iterator<Item = &Assessment> {
+    pub(crate) fn with_confidence(&self, least: Confidence) -> impl Iterator<Item = &Assessment> {
         self.causes.iter().filter(move |cause| self.has_fault() && cause.confidence >= least)
     }
 
-    fn has_fault(&self) -> bool {
+    pub(crate) fn has_fault(&self) -> bool {
         matches!(self.health, Health::Explained | Health::Undecided)
     }
 
@@ -200,7 +206,11 @@ impl Diagnosis {
             }
         };
         let warnings = part(". Warning: ", &self.warnings);
-        format!("{state}{warnings}{}{}", part(". Earlier: ", &self.earlier), part(". Planned work: ", &self.planned))
+        format!(
+            "{state}{warnings}{}{}",
+            part(". Earlier: ", &self.earlier),
+            part(". Planned work: ", &self.planned)
+        )
     }
 
     /// Hides secrets in all that repeats the words of a server or of the user.
@@ -276,6 +286,7 @@ impl Display for Diagnosis {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         writeln!(f, "DIAGNOSIS {}", self.conclusion)?;
         self.write_causes(f)?;
+        member_table(&self.members, usize::MAX).iter().try_for_each(|row| writeln!(f, "{row}"))?;
         section(f, "confirmed", self.confirmed.iter().filter(|_| !self.has_fault()))?;
         section(f, "not confirmed", &self.unconfirmed)?;
         section(f, "impact", &self.impact)?;
@@ -301,18 +312,32 @@ impl Display for Diagnosis {
         let Some(first) = self.named().next() else { return Ok(()) };
         section(f, "example", first.cause.scenario.iter().map(|scenario| format!("raftlab run {scenario}")))?;
         let (last, next): (Vec<_>, Vec<_>) =
-            first.next.iter().partition(|it| it.kind == StepKind::LastResort);
-        section(f, "next", next.iter().map(|step| step.lines(step.kind)))?;
+            first.plan.next.iter().partition(|it| it.kind == StepKind::LastResort);
+        if next.is_empty() {
+            return Ok(());
+        }
+        writeln!(f, "next")?;
+        first.plan.preface().try_for_each(|line| writeln!(f, "  {line}"))?;
+        if next.iter().any(|step| step.loses.is_some() && step.command.is_some()) {
+            writeln!(f, "  Run one command at a time. If one fails, do not go on with the next.")?;
+        }
+        next.iter().try_for_each(|step| writeln!(f, "  {}", step.lines(step.kind)))?;
         section(f, "if that is impossible", (1..).zip(last).map(|(number, step)| step.lines(number)))
     }
 }
 
 impl Step {
     /// Formats the step after a label. What it loses comes before its command.
-    fn lines(&self, label: impl Display) -> String {
+    pub(crate) fn lines(&self, label: impl Display) -> String {
         let loses = self.loses.iter().map(|what| format!("\n          LOSES {what}."));
+        let machine = self.on.iter().map(|machine| format!("\n          On {machine}:"));
         let command = self.command.iter().map(|command| format!("\n          $ {command}"));
-        format!("{:6}  {}{}", label.to_string(), self.text, loses.chain(command).collect::<String>())
+        format!(
+            "{:6}  {}{}",
+            label.to_string(),
+            self.text,
+            loses.chain(machine).chain(command).collect::<String>()
+        )
     }
 }
 

@@ -185,8 +185,7 @@ impl Impact {
     /// Adds fatal lines and lost peers from which a server did not recover, and contradicts a log that blames a fast disk.
     fn logs(&mut self, facts: &Facts) {
         let has_metrics = facts.lacks(Data::Metrics).is_none();
-        for Log { server, fatal, recovered, .. } in
-            facts.input.logs.iter().filter(|_| !facts.is_confirmed())
+        for Log { server, fatal, recovered, .. } in facts.input.logs.iter().filter(|_| !facts.is_confirmed())
         {
             let ended = fatal.as_ref().map(|line| line.moment).filter(|moment| Some(*moment) > *recovered);
             self.impact
@@ -217,7 +216,8 @@ impl Impact {
 
     /// Adds errors, repeated warnings and slow requests, whether the table knows them or not.
     fn troubles(&mut self, facts: &Facts) {
-        let (present, past): (Vec<_>, Vec<_>) = troubles(facts).into_iter().partition(|found| found.is_present);
+        let (present, past): (Vec<_>, Vec<_>) =
+            troubles(facts).into_iter().partition(|found| found.is_present);
         self.notes.extend(past.iter().take(TROUBLES_MAX).map(|found| describe(facts, found)));
 
         // A fatal line at the end of a log has its own sentence.

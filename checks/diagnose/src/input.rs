@@ -8,7 +8,7 @@ pub mod logs;
 mod merge;
 mod prometheus;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -18,10 +18,11 @@ use raftlab_units::{Failure, exit, micros};
 
 use self::files::{SAVE, files_in};
 use self::live::checks::Checks;
-use self::live::credentials::Options;
+use self::live::credentials::{Options, Site};
 use self::logs::LogFile;
 use self::logs::log::{Log, LogLine};
 use self::logs::origin::Origin;
+use crate::cluster::Cluster;
 use crate::secrets::hide;
 
 /// Name of a file that holds a [`Monitoring`] as JSON.
@@ -40,6 +41,12 @@ pub struct Input {
     pub(crate) is_recorded: bool,
     /// Results of the checks of running servers. `None` if none was asked.
     pub(crate) checks: Option<Checks>,
+    pub(crate) cluster: Cluster,
+    pub(crate) site: Site,
+    /// Names of the user's environment variables.
+    pub(crate) variables: BTreeSet<String>,
+    /// True if the user passed a token or a password by a flag, where the system's own tool does not find it.
+    pub(crate) has_secret_flag: bool,
     /// Names of the members that were removed while the servers were watched.
     pub(crate) removed: Vec<String>,
     pub(crate) findings: Vec<Finding>,
@@ -174,7 +181,13 @@ impl Input {
                 return Err(Failure::data(format!("{source}: {problem}")));
             }
         }
-        let mut input = Input { secrets: options.secrets(), ..Input::default() };
+        let mut input = Input {
+            secrets: options.secrets(),
+            site: options.site.clone(),
+            variables: options.variables.keys().cloned().collect(),
+            has_secret_flag: options.credentials.token.is_some() || options.credentials.user.is_some(),
+            ..Input::default()
+        };
         if let Err(Failure { exit, message }) = input.watch(&addresses, options, progress) {
             let message = hide(&message, &input.secrets);
             if exit != exit::UNREACHABLE || files.is_empty() {

@@ -17,13 +17,15 @@
 //! | module | subject |
 //! |---|---|
 //! | `table` | `causes.toml`: every cause with its messages, its consequences and its repair |
-//! | `systems` | `systems.toml`: the formats of logs, and each system's API and commands |
+//! | `systems` | `systems.toml`: the formats of logs, and each system's API |
 //! | `input` | logs in any wrapping, saved metrics, Prometheus; running servers and their own checks |
 //! | `facts` | what happened: silent and isolated servers, slow disks, changes of leadership, planned work, unknown errors |
 //! | `causes` | the evidence about each cause, and which one is the root |
 //! | [`evidence`] | how evidence is weighed |
 //! | `impact`, `symptoms` | what users and operators noticed; measurements, normal or not |
-//! | `diagnosis`, `secrets` | the result, as a value and as text |
+//! | `cluster`, `setup` | the members, and whether their data agrees; what starts each server, and where its data is |
+//! | `repair` | whether a repair is safe now, and its commands from `commands.toml` |
+//! | `diagnosis`, `summary`, `secrets` | the result, as a value, as text, and in 20 lines |
 //!
 //! # What is absent
 //!
@@ -35,22 +37,29 @@
 //! Without results of clients, for example, a slow disk counts as impact even if it has recovered.
 
 mod causes;
+mod cluster;
 mod diagnosis;
 pub mod evidence;
 mod facts;
 mod impact;
 mod input;
+mod repair;
 mod secrets;
+mod setup;
+mod summary;
 mod symptoms;
 mod systems;
 mod table;
 
 pub use self::causes::Assessment;
+pub use self::cluster::{Digest, Member, MemberState};
 pub use self::diagnosis::{Diagnosis, Health};
-pub use self::input::live::credentials::{Credentials, Options};
+pub use self::input::live::credentials::{Credentials, Options, Site};
 pub use self::input::{Input, MONITORING};
+pub use self::repair::{Plan, Safety, Step, StepKind};
+pub use self::summary::Page;
 pub use self::symptoms::Symptom;
-pub use self::table::{Cause, Step, StepKind, causes};
+pub use self::table::{Cause, causes};
 
 /// Systems that have [`alerts`].
 pub const SYSTEMS_WITH_ALERTS: [&str; 4] = ["etcd", "consul", "nomad", "vault"];

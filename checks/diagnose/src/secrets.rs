@@ -12,7 +12,8 @@ const NAMES: &str = "token|password|passwd|passphrase|passcode|secret|credential
 const COMMON_NAMES: &str = "keys?|(?:\\b|_)(?:pass|pwd|pw|pin|psk|otp|auth|sig|signature|jwt|session|salt)";
 const SUFFIX: &str = r"(?:[-_]?(?:id|key|access_key|value|hash|b64|base64))? ?\d*";
 
-static SECRET_NAME: LazyLock<Regex> = LazyLock::new(|| regex(&format!("(?i-u:{NAMES}|{COMMON_NAMES}){SUFFIX}$")));
+static SECRET_NAME: LazyLock<Regex> =
+    LazyLock::new(|| regex(&format!("(?i-u:{NAMES}|{COMMON_NAMES}){SUFFIX}$")));
 
 /// Text that follows the name of a secret, the password after a user's name, and the tokens of Vault, k3s and JWT.
 static SECRET: LazyLock<Regex> = LazyLock::new(|| {
@@ -23,8 +24,9 @@ static SECRET: LazyLock<Regex> = LazyLock::new(|| {
     let quoted = format!(r#"(?<quoted>{label}")(?:\\.|[^"])+|(?<escaped>{label}\\")[^"]+"#);
     let enclosed = format!(r"(?<single>{label}')[^']+|(?<list>{label}\[)[^\]]+");
     let scheme = "(?:Basic |Bearer )?";
-    let plain =
-        format!(r#"(?<plain>{any_name}={scheme}|{name}(?: = |: ?){scheme}|-[a-z_-]*{name} |Bearer |/acl/token/)[^ "]+"#);
+    let plain = format!(
+        r#"(?<plain>{any_name}={scheme}|{name}(?: = |: ?){scheme}|-[a-z_-]*{name} |Bearer |/acl/token/)[^ "]+"#
+    );
     let login = r#"(?<login>(?:(?i-u:user(?:name)?)[ =]| -u ?)\\?["']?[A-Za-z0-9_.@-]+:)[^ "]+"#;
     let user = r#"(?<user>[A-Za-z0-9_/]:)[^ /:@][^ "]*(?<at>@)"#;
     let pem = r"(?<pem>PRIVATE KEY-----).+";

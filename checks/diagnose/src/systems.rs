@@ -53,6 +53,9 @@ pub struct Api {
     pub members: Vec<List>,
     pub gossip: Option<List>,
     pub variables: BTreeMap<String, String>,
+    pub flags: BTreeMap<String, String>,
+    pub command_line: Option<(String, String)>,
+    pub has_hashes: bool,
     pub words: BTreeMap<String, String>,
 }
 

@@ -3,12 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use raftlab_observe::System;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::evidence::{DECISIVE, STRONG, WEAK};
-use crate::systems::api;
+use crate::repair::{Risk, Template};
 
 /// Number of lines from which on a message with the weight `repeated` is a proof.
 pub const REPEATS: u64 = 3;
@@ -22,7 +21,7 @@ pub struct Table {
     pub causes: Vec<Cause>,
     pub events: BTreeMap<String, Vec<Message>>,
     pub lists: BTreeMap<String, String>,
-    procedures: BTreeMap<String, Vec<Template>>,
+    pub procedures: BTreeMap<String, Vec<Template>>,
 }
 
 /// A possible cause of an incident.
@@ -48,11 +47,13 @@ pub struct Cause {
     #[serde(default, skip_serializing)]
     pub(crate) gauges: Vec<Gauge>,
     #[serde(skip_serializing)]
-    check: Vec<Template>,
+    pub(crate) check: Vec<Template>,
     #[serde(default, skip_serializing)]
-    repair: Vec<Template>,
+    pub(crate) risk: Option<Risk>,
     #[serde(default, skip_serializing)]
-    last_resort: Vec<Template>,
+    pub(crate) repair: Vec<Template>,
+    #[serde(default, skip_serializing)]
+    pub(crate) last_resort: Vec<Template>,
 }
 
 /// A kind of line in a log.
@@ -95,45 +96,6 @@ pub struct Gauge {
     pub at_most: Option<f64>,
 }
 
-/// A step for any system, with placeholders.
-#[derive(Debug, Default, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-struct Template {
-    say: String,
-    run: Option<String>,
-    loses: Option<String>,
-    only: Option<Vec<System>>,
-    procedure: Option<String>,
-}
-
-/// A step for an operator.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Step {
-    /// Purpose of the step.
-    pub kind: StepKind,
-    /// Instruction, in sentences.
-    pub text: String,
-    /// A command for a shell. Words in capitals stand for names and paths of the cluster.
-    pub command: Option<String>,
-    /// Data that the step destroys. A check and a backup come before every such step.
-    pub loses: Option<String>,
-}
-
-/// Purpose of a step.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, strum::Display)]
-#[serde(rename_all = "kebab-case")]
-#[strum(serialize_all = "lowercase")]
-pub enum StepKind {
-    /// Confirms the cause, and changes nothing.
-    Check,
-    /// Saves the data.
-    Backup,
-    /// Removes the cause.
-    Repair,
-    /// Belongs to the way out if the repair is impossible.
-    LastResort,
-}
-
 /// Returns all known causes, roughly from the root to the consequence. That order decides between causes with equal
 /// evidence.
 pub fn causes() -> &'static [Cause] {
@@ -164,41 +126,10 @@ impl Message {
     pub fn is_from(&self, system: &str) -> bool {
         self.from.starts_with(system) && !self.is_generic()
     }
-}
 
-impl Cause {
-    /// Returns the steps for an operator of this system, in order. Steps about a setting that it lacks are left out.
-    pub fn steps(&self, system: System) -> Vec<Step> {
-        let mut all = fill(&self.check, StepKind::Check, system);
-        for (templates, kind, backup, backup_kind) in [
-            (&self.repair, StepKind::Repair, "snapshot", StepKind::Backup),
-            (&self.last_resort, StepKind::LastResort, "copy", StepKind::LastResort),
-        ] {
-            let steps = fill(templates, kind, system);
-            let loses = steps.iter().any(|step| step.loses.is_some());
-            all.extend(fill(&TABLE.procedures[backup], backup_kind, system).into_iter().filter(|_| loses));
-            all.extend(steps);
-        }
-        all
-    }
-}
-
-fn fill(templates: &[Template], kind: StepKind, system: System) -> Vec<Step> {
-    let steps = |template: &Template| match &template.procedure {
-        Some(name) => fill(&TABLE.procedures[name], kind, system),
-        None => Vec::from_iter(template.fill(kind, system)),
-    };
-    templates.iter().flat_map(steps).collect()
-}
-
-impl Template {
-    /// Returns the step for a system. `None` if it is for other systems, or has a word that this one lacks.
-    fn fill(&self, kind: StepKind, system: System) -> Option<Step> {
-        let fill = |text: &str| fill_in(text, &api(system).words);
-        let (text, command) = (fill(&self.say), self.run.as_deref().map(fill));
-        let is_complete = command.iter().chain([&text]).all(|text| !text.contains('{'));
-        let applies = self.only.as_ref().is_none_or(|only| only.contains(&system));
-        (applies && is_complete).then(|| Step { kind, text, command, loses: self.loses.clone() })
+    /// Returns whether every member logs it, whichever of them has the cause.
+    pub fn is_about_cluster(&self) -> bool {
+        self.at == "cluster"
     }
 }
 

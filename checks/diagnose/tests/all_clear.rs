@@ -28,7 +28,7 @@ fn amid_calm(name: &str, lines: &[&str]) -> Diagnosis {
 }
 
 fn has_commands(diagnosis: &Diagnosis) -> bool {
-    diagnosis.causes.iter().flat_map(|cause| &cause.next).any(|step| step.command.is_some())
+    diagnosis.causes.iter().flat_map(|cause| &cause.plan.next).any(|step| step.command.is_some())
 }
 
 #[test]
@@ -98,7 +98,8 @@ fn one_log_tells_a_stopped_leader_from_a_crashed_one() {
 
 #[test]
 fn a_flood_of_different_warnings_does_not_hide_an_error() {
-    let word = |number: u32| -> String { number.to_string().bytes().map(|digit| char::from(digit + 49)).collect() };
+    let word =
+        |number: u32| -> String { number.to_string().bytes().map(|digit| char::from(digit + 49)).collect() };
     let flood: Vec<String> = (0..500).map(|number| format!("W | mvcc: {}", word(number))).collect();
     let mut lines = vec!["E | mvcc: widget 17 is upside down"];
     lines.extend(flood.iter().map(String::as_str));
@@ -111,7 +112,10 @@ fn a_restart_loop_is_no_planned_work() {
     let starts_only = of_log("loop", etcd(&[[STARTED, READY, QUIET]; 4].concat()));
     for diagnosis in [incident("sigterm-loop"), starts_only] {
         assert_eq!(diagnosis.health, Health::Undecided, "{diagnosis}");
-        assert!(diagnosis.impact[0].starts_with("a restart loop") && diagnosis.planned.is_empty(), "{diagnosis}");
+        assert!(
+            diagnosis.impact[0].starts_with("a restart loop") && diagnosis.planned.is_empty(),
+            "{diagnosis}"
+        );
     }
 }
 
@@ -137,12 +141,17 @@ fn the_cause_of_a_missing_leader_is_named() {
 
 #[test]
 fn late_heartbeats_do_not_choose_between_a_disk_and_a_pause() {
-    let late = "W | etcdserver: failed to send out heartbeat on time (exceeded the 100ms timeout for 2.4s, to b2)";
+    let late =
+        "W | etcdserver: failed to send out heartbeat on time (exceeded the 100ms timeout for 2.4s, to b2)";
     let slow = "W | etcdserver: request with result \"size:5\" took too long (2.4s) to execute";
     for diagnosis in [incident("paused-not-disk"), of_log("late", etcd(&[late, late, late, slow]))] {
         let possible = diagnosis.causes.iter().filter(|cause| cause.confidence == Confidence::Possible);
         let possible: Vec<_> = possible.map(|cause| cause.cause.name.as_str()).collect();
-        assert_eq!((named(&diagnosis), possible), (vec![], vec!["slow-disk", "server-paused"]), "{diagnosis}");
+        assert_eq!(
+            (named(&diagnosis), possible),
+            (vec![], vec!["slow-disk", "server-paused"]),
+            "{diagnosis}"
+        );
     }
 
     let fsync = "W | wal: sync duration of 2.4s, expected less than 1s";
@@ -203,7 +212,8 @@ fn a_healed_isolation_is_no_lost_majority() {
 
     let missed = "W | rafthttp: health check for peer aaaaaaaaaaaaaaa1 could not connect: EOF";
     let back = "I | rafthttp: peer aaaaaaaaaaaaaaa1 became active";
-    let leader = [&["I | raft: bbbbbbbbbbbbbbb2 became leader at term 5"][..], &[missed; 40], &[back]].concat();
+    let leader =
+        [&["I | raft: bbbbbbbbbbbbbbb2 became leader at term 5"][..], &[missed; 40], &[back]].concat();
     fs::write(dir.join("n2.log"), etcd(&leader)).unwrap();
     let earlier = diagnose(&[&dir]).earlier;
     assert!(earlier[0].starts_with("server-cut-off at n1"), "{earlier:?}");

@@ -72,7 +72,7 @@ fn a_histogram_on_one_page_is_quoted_with_its_numbers() {
 #[test]
 fn a_wiped_disk_is_replaced_after_a_check_and_a_backup() {
     let diagnosis = incident("wiped-disk");
-    let kinds: Vec<StepKind> = diagnosis.causes[0].next.iter().map(|step| step.kind).take(4).collect();
+    let kinds: Vec<StepKind> = diagnosis.causes[0].plan.next.iter().map(|step| step.kind).take(4).collect();
     assert_eq!(kinds, [StepKind::Check, StepKind::Check, StepKind::Backup, StepKind::Repair]);
     assert_golden(&diagnosis, "wiped-disk");
 }

@@ -17,10 +17,11 @@ use rustls::server::WebPkiClientVerifier;
 use rustls::{RootCertStore, ServerConfig, ServerConnection, StreamOwned};
 use serde_json::json;
 
+use super::repair::{SAME_DATA, etcd_member};
 use super::{assert_first, fixture};
 
 /// A path, and the status and the body of its answer.
-type Pages = Vec<(&'static str, u16, String)>;
+pub type Pages = Vec<(&'static str, u16, String)>;
 
 /// Status of a page at which the server closes the connection without an answer.
 const HANGS_UP: u16 = 0;
@@ -29,14 +30,14 @@ const HANGS_UP: u16 = 0;
 const EXPIRING: &str = "expiring";
 
 /// A web server, and the heads of the requests that it got.
-struct Server {
-    address: String,
+pub struct Server {
+    pub address: String,
     requests: Arc<Mutex<String>>,
 }
 
 impl Server {
     /// Starts a server on a free port. With a certificate, it speaks TLS and demands one of its clients.
-    fn start(certificate: Option<&str>, pages: Pages) -> Server {
+    pub fn start(certificate: Option<&str>, pages: Pages) -> Server {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
         let server = Server { address: listener.local_addr().unwrap().to_string(), requests: Arc::default() };
         let (requests, tls) = (server.requests.clone(), certificate.map(tls));
@@ -54,7 +55,7 @@ impl Server {
         server
     }
 
-    fn has_seen(&self, text: &str) -> bool {
+    pub fn has_seen(&self, text: &str) -> bool {
         self.requests.lock().unwrap().contains(text)
     }
 }
@@ -77,7 +78,8 @@ fn tls(certificate: &str) -> Arc<ServerConfig> {
 
 /// Returns a copy of a certificate that expires in a week instead of in 2120. Its signature no longer fits.
 fn expiring(certificate: &CertificateDer<'_>) -> CertificateDer<'static> {
-    let date = (jiff::Timestamp::now() + jiff::SignedDuration::from_hours(7 * 24)).strftime("%Y%m%d").to_string();
+    let date =
+        (jiff::Timestamp::now() + jiff::SignedDuration::from_hours(7 * 24)).strftime("%Y%m%d").to_string();
     let mut bytes = certificate.to_vec();
     let start = bytes.windows(8).position(|digits| digits == b"21200101").unwrap();
     bytes[start..start + 8].copy_from_slice(date.as_bytes());
@@ -106,7 +108,7 @@ fn answer(stream: impl Read + Write, pages: &Pages, requests: &Mutex<String>) ->
 fn run(sources: &[&str], credentials: Credentials, variables: &[(&str, &str)]) -> Result<Diagnosis, Failure> {
     let variables: BTreeMap<_, _> =
         variables.iter().map(|(name, value)| ((*name).into(), (*value).into())).collect();
-    let options = Options { watch: Duration::from_millis(10), credentials, variables };
+    let options = Options { watch: Duration::from_millis(10), credentials, variables, ..Options::default() };
     let sources: Vec<String> = sources.iter().map(ToString::to_string).collect();
     Input::gather(&sources, &options, |_| ()).map(Diagnosis::of)
 }
@@ -132,14 +134,12 @@ fn etcd(peer: Option<&str>, is_connected: bool, changes: Pages) -> Pages {
          etcd_network_active_peers{{Remote=\"b2\"}} {}\netcd_network_active_peers{{Remote=\"removed\"}} 0\n",
         u8::from(is_connected)
     );
-    let members = json!({"members": [{"ID": "161", "name": "n1"}, {"ID": "178", "name": peer}]});
-    let usual = [
-        ("/metrics", 200, metrics),
-        ("/health", 200, json!({"health": "true"}).to_string()),
-        ("/v3/maintenance/status", 200, "{}".into()),
-        ("/v3/cluster/member/list", 200, members.to_string()),
-    ];
-    changes.into_iter().chain(usual).collect()
+    let follower = is_connected.then(|| Server::start(None, etcd_member(0xb2, false, SAME_DATA)));
+    let urls = Vec::from_iter(follower.map(|server| format!("http://{}", server.address)));
+    let members =
+        json!({"members": [{"ID": "161", "name": "n1"}, {"ID": "178", "name": peer, "clientURLs": urls}]});
+    let usual = [("/metrics", 200, metrics), ("/v3/cluster/member/list", 200, members.to_string())];
+    changes.into_iter().chain(usual).chain(etcd_member(0xa1, true, SAME_DATA)).collect()
 }
 
 /// Returns the pages of a Vault server. As the leader, it lists one other member with this URL.
@@ -178,7 +178,8 @@ fn healthy_needs_the_health_check_the_alarms_and_every_member() {
 fn a_server_that_reports_its_own_failure_is_not_healthy() {
     for path in ["/health", "/v3/maintenance/status", "/v3/cluster/member/list"] {
         for body in ["{}", "out of widgets"] {
-            let diagnosis = diagnose(&Server::start(None, etcd(Some("n2"), true, vec![(path, 500, body.into())])));
+            let diagnosis =
+                diagnose(&Server::start(None, etcd(Some("n2"), true, vec![(path, 500, body.into())])));
             assert!(diagnosis.impact.iter().any(|line| line.contains("HTTP 500")), "{path}: {diagnosis}");
             assert_ne!(diagnosis.health.exit_code(), exit::OK);
         }
@@ -219,7 +220,9 @@ fn passed_checks_excuse_only_old_errors() {
 
 #[test]
 fn a_nearly_full_quota_is_a_warning() {
-    for (used, health, warnings) in [(50, Health::Healthy, 0), (93, Health::Healthy, 1), (100, Health::Explained, 0)] {
+    for (used, health, warnings) in
+        [(50, Health::Healthy, 0), (93, Health::Healthy, 1), (100, Health::Explained, 0)]
+    {
         let mut pages = etcd(Some("n2"), true, vec![]);
         pages[0].2 += "etcd_server_quota_backend_bytes 100\netcd_mvcc_db_total_size_in_bytes ";
         pages[0].2 += &(used.to_string() + "\n");

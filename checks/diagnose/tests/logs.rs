@@ -304,7 +304,8 @@ fn secrets_in_a_log_are_not_printed() {
         );
     }
 
-    let line = json!({"level": "error", "caller": "etcdmain/a.go:1", "msg": "no", "passphrase": "two SECRET words"});
+    let line =
+        json!({"level": "error", "caller": "etcdmain/a.go:1", "msg": "no", "passphrase": "two SECRET words"});
     let output = json!(of_log("secrets", line.to_string())).to_string();
     assert!(output.contains("passphrase=***") && !output.contains("SECRET"), "{output}");
 }

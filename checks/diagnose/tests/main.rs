@@ -8,6 +8,7 @@ mod incidents;
 mod live;
 mod logs;
 mod recorded;
+mod repair;
 mod synthetic;
 mod table;
 

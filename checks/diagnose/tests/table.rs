@@ -1,5 +1,7 @@
 //! Rules for every entry of the table of causes.
 
+use std::collections::BTreeMap;
+
 use raftlab_diagnose::{Step, StepKind, causes};
 use raftlab_observe::System;
 
@@ -28,25 +30,57 @@ fn advice_starts_with_a_check() {
     }
 }
 
+/// Returns each command of the table, by its full name.
+fn commands() -> BTreeMap<String, String> {
+    let groups: BTreeMap<String, BTreeMap<String, String>> =
+        toml::from_str(include_str!("../src/commands.toml")).unwrap();
+    let mut commands = BTreeMap::new();
+    for (group, members) in groups {
+        commands.extend(members.into_iter().map(|(name, command)| (format!("{group}.{name}"), command)));
+    }
+    commands
+}
+
 #[test]
-fn a_destructive_step_says_what_is_lost_and_follows_a_backup() {
-    for (name, steps) in all_steps() {
-        let mut has_backup = false;
-        for Step { kind, command, loses, .. } in steps {
-            let command = command.unwrap_or_default();
-            has_backup |= kind == StepKind::Backup || command.starts_with("cp -a");
-            let is_destructive =
-                DESTRUCTIVE.iter().any(|part| format!(" {command}").contains(&format!(" {part}")));
-            assert!(!is_destructive || loses.is_some(), "{name}: {command}");
-            assert!(loses.is_none() || has_backup && kind != StepKind::Check, "{name}: {command}");
-        }
+fn a_destructive_command_says_what_is_lost() {
+    let steps = include_str!("../src/causes.toml").split("{ say = ");
+    for (full_name, command) in commands() {
+        let run = format!("run = \"{}\"", full_name.split_once('.').unwrap().1);
+        let uses: Vec<&str> = steps.clone().filter(|step| step.contains(&run)).collect();
+        assert!(!uses.is_empty(), "no step runs {full_name}");
+
+        // A manifest of Kubernetes is moved there and back.
+        let command = format!(" {}", command.replace("mv /etc/kubernetes/", ""));
+        let is_destructive = DESTRUCTIVE.iter().any(|part| command.contains(&format!(" {part}")));
+        let says_so = |step: &&str| step.lines().next().unwrap().contains("loses = ");
+        assert!(!is_destructive || uses.iter().all(says_so), "{full_name}");
     }
 }
 
 #[test]
-fn a_command_fits_on_a_line_of_80_columns() {
+fn a_step_that_loses_something_follows_a_backup() {
     for (name, steps) in all_steps() {
-        assert!(steps.iter().flat_map(|step| &step.command).all(|command| command.len() <= 68), "{name}");
+        let mut has_backup = false;
+        for Step { kind, text, loses, .. } in steps {
+            has_backup |= kind == StepKind::Backup || text.starts_with("Copy the data directory of every");
+            assert!(loses.is_none() || has_backup && kind != StepKind::Check, "{name}: {text}");
+        }
+    }
+}
+
+/// `real/run.sh` fails unless its cases execute exactly the commands of that list.
+#[test]
+fn every_command_is_executed_on_real_servers() {
+    let executed: Vec<&str> = include_str!("real/executed.txt").lines().collect();
+    assert_eq!(commands().into_keys().collect::<Vec<_>>(), executed);
+}
+
+#[test]
+fn no_command_hides_in_the_words_of_a_step() {
+    let command = r"\b(etcdctl|systemctl|kubeadm certs|raftlab client|(consul|nomad|vault) [a-z]+)\b|\b(MEMBER_ID|DATA_DIR|HOST)\b";
+    let command = regex::Regex::new(command).unwrap();
+    for (name, steps) in all_steps() {
+        assert!(steps.iter().all(|step| !command.is_match(&step.text)), "{name}");
     }
 }
 

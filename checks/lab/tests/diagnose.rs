@@ -58,7 +58,7 @@ fn check(scenario: &str, cause: &str, server: Option<&str>, not: &[&str]) {
         assert_eq!(named(&diagnosis).first(), Some(&cause), "seed {seed}:\n{text}");
         assert_eq!(diagnosis.health, Health::Explained);
         let first = &diagnosis.causes[0];
-        assert!(!first.evidence.pro.is_empty() && !first.next.is_empty());
+        assert!(!first.evidence.pro.is_empty() && !first.plan.next.is_empty());
         if let Some(server) = server {
             assert_eq!(first.evidence.servers, [server], "seed {seed}:\n{text}");
         }
@@ -210,6 +210,25 @@ fn the_diagnosis_is_available_as_json() {
     assert_eq!(document["causes"].as_array().unwrap().len(), causes().len());
     let simple = lab(&["diagnose", path, "-w", "simple"]);
     assert_eq!(String::from_utf8_lossy(&simple.stdout), "leader-cut-off at n1 (almost certain)\n");
+}
+
+#[test]
+fn the_report_fits_into_twenty_rows_and_the_rest_follows_with_v() {
+    let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("../diagnose/tests/fixtures");
+    let printed = |arguments: &[&str]| {
+        let output = crate::lab().arg("diagnose").args(arguments).env("COLUMNS", "80").output().unwrap();
+        String::from_utf8(output.stdout).unwrap()
+    };
+    for name in
+        ["etcd/paused", "etcd/mismatch", "udp/majority", "incidents/wiped-disk", "incidents/lost-quorum"]
+    {
+        let path = fixtures.join(name);
+        let short = printed(&[path.to_str().unwrap()]);
+        let rows: usize = short.lines().map(|line| line.chars().count().div_ceil(80)).sum();
+        assert!(rows <= 20 && short.starts_with("DIAGNOSIS") && short.contains("\n  check   "), "{short}");
+        assert!(name.starts_with("incidents") || short.contains("MEMBER"), "{short}");
+        assert!(printed(&[path.to_str().unwrap(), "-v"]).contains("\nobserved\n"), "{name}");
+    }
 }
 
 #[test]

@@ -90,8 +90,10 @@ fn ended(cause: &Cause, facts: &Facts, affected: &[&String]) -> Option<String> {
     let mut lines: Vec<&LogLine> = all().filter(|line| line.is(&cause.name) && !is_planned(line)).collect();
 
     // Unless the running servers pass their checks, a message that nothing has ended is about the present.
-    let present: Vec<_> = facts.current(&cause.name).filter(|_| !facts.is_confirmed()).map(LogLine::at).collect();
-    let is_affected = |line: &LogLine| !cause.over.is_empty() && line.at().is_some_and(|at| affected.contains(&at));
+    let present: Vec<_> =
+        facts.current(&cause.name).filter(|_| !facts.is_confirmed()).map(LogLine::at).collect();
+    let is_affected =
+        |line: &LogLine| !cause.over.is_empty() && line.at().is_some_and(|at| affected.contains(&at));
     lines.retain(|line| !present.contains(&line.at()) && !is_affected(line));
 
     let last = facts.time(lines.last()?.at_us());
@@ -113,7 +115,8 @@ fn why_leaderless(facts: &Facts, lines: &[&LogLine]) -> &'static str {
     let Some(latest) = latest else { return "no leader" };
     let of_server = lines.iter().filter(|line| line.server == latest.server);
     let times: Vec<u64> = of_server.map(|line| line.at_us()).collect();
-    let during = times[times.len() / 2].saturating_sub(EPISODE_US / 4)..=times[times.len() / 2] + EPISODE_US / 4;
+    let during =
+        times[times.len() / 2].saturating_sub(EPISODE_US / 4)..=times[times.len() / 2] + EPISODE_US / 4;
 
     let is_other = |line: &LogLine| line.server != latest.server && during.contains(&line.at_us());
     let leader = facts.leader_at(times[times.len() / 2]).filter(|leader| leader.name != latest.server);
@@ -186,7 +189,8 @@ pub fn not_bootstrapped(facts: &Facts, evidence: &mut Evidence) {
         || facts.input.role_changes.iter().any(|change| change.role != Role::Follower);
     let waiting = facts.lines("expects-founders").next().filter(|_| is_leaderless(facts) && !has_voters);
     if let Some(line) = waiting {
-        let text = format!("{}; there is no leader, and no line shows that there ever were voters", line.quote);
+        let text =
+            format!("{}; there is no leader, and no line shows that there ever were voters", line.quote);
         evidence.at([&line.server]).pro(DECISIVE, text);
     }
 }
@@ -195,7 +199,10 @@ pub fn not_bootstrapped(facts: &Facts, evidence: &mut Evidence) {
 pub fn slow_disk(facts: &Facts, evidence: &mut Evidence) {
     let was_paused = facts.lines("late-heartbeat").filter_map(delay_us).any(|us| us >= LOGGED_FSYNC_US);
     if was_paused && facts.lines("slow-fsync").next().is_none() && evidence.score() > STRONG {
-        evidence.contra(evidence.score() - STRONG, "no fsync is logged as slow: the process may have been paused");
+        evidence.contra(
+            evidence.score() - STRONG,
+            "no fsync is logged as slow: the process may have been paused",
+        );
     }
 }
 
@@ -204,10 +211,13 @@ pub fn address_unusable(facts: &Facts, evidence: &mut Evidence) {
     for line in facts.current("server-down") {
         let Some(peer) = line.peer.as_ref().filter(|peer| peer.starts_with("127.")) else { continue };
         let logs = facts.input.logs.iter().filter(|log| log.server == line.server);
-        let mut addresses = logs.filter_map(|log| log.role_changes.back()?.server.parse::<SocketAddrV4>().ok());
-        let routable = addresses.find(|address| !address.ip().is_loopback() && !address.ip().is_unspecified());
+        let mut addresses =
+            logs.filter_map(|log| log.role_changes.back()?.server.parse::<SocketAddrV4>().ok());
+        let routable =
+            addresses.find(|address| !address.ip().is_loopback() && !address.ip().is_unspecified());
         if let Some(address) = routable {
-            let text = format!("{} is at {address}, but has a voter on loopback: {}", line.server, line.quote);
+            let text =
+                format!("{} is at {address}, but has a voter on loopback: {}", line.server, line.quote);
             return evidence.at([peer]).pro(DECISIVE, text);
         }
     }
@@ -263,7 +273,8 @@ fn unlisted_voters(facts: &Facts) -> Option<(Vec<&str>, usize)> {
 
     let configuration = &facts.lines("configuration").last()?.quote.text;
     let members = configuration.split('{').filter(|member| member.starts_with("Suffrage:Voter"));
-    let voters: Vec<&str> = members.filter_map(|voter| voter.split_once("Address:")?.1.split('}').next()).collect();
+    let voters: Vec<&str> =
+        members.filter_map(|voter| voter.split_once("Address:")?.1.split('}').next()).collect();
 
     let is_unlisted = |voter: &&str| host(voter).is_some_and(|host| !hosts.contains(&host));
     let unlisted: Vec<&str> = voters.iter().copied().filter(is_unlisted).collect();
@@ -287,5 +298,28 @@ pub fn stale_voters(facts: &Facts, evidence: &mut Evidence) {
         evidence.at(stale).pro(DECISIVE, text);
     } else if stale.is_empty() && !lost.is_empty() {
         evidence.contra(STRONG, format!("gossip has found {} at that address", listed(lost)));
+    }
+}
+
+/// Lets the members' hashes overrule the logs, and finds a member that refuses to start because its data differs.
+pub fn data_differs(facts: &Facts, evidence: &mut Evidence) {
+    let cluster = &facts.input.cluster;
+    if cluster.agrees() {
+        *evidence = Evidence::default();
+        return;
+    }
+
+    // Such a member cannot be asked for its hash. It is the odd one only if all the others agree.
+    let suspects: Vec<_> = cluster.listed().filter(|member| member.has_good_data != Some(true)).collect();
+    let [suspect] = suspects.as_slice() else { return };
+    let is_last_word = |line: &LogLine| {
+        let mut logs = facts.input.logs.iter().filter(|log| log.server == suspect.alias);
+        line.server == suspect.alias
+            && logs.any(|log| log.fatal.as_ref().is_some_and(|it| it.moment == line.quote.moment))
+    };
+    if !suspect.is_active() && facts.current("data-differs").any(is_last_word) {
+        let text =
+            format!("{} ended with this message, and all other members have the same hash", suspect.name);
+        evidence.at([&suspect.alias]).pro(STRONG, text);
     }
 }

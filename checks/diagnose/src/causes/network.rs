@@ -143,7 +143,8 @@ pub fn majority_lost(facts: &Facts, evidence: &mut Evidence) {
         let answered = answered(facts, gap);
         let period = facts.period(gap);
         if is_majority(facts, answered.len()) {
-            let text = format!("no leader {period}, although {} answered and no disk was slow", listed(&answered));
+            let text =
+                format!("no leader {period}, although {} answered and no disk was slow", listed(&answered));
             evidence.at(answered).pro(DECISIVE, text);
         } else {
             evidence.pro(DECISIVE, format!("no leader {period}, and only {} answered", listed(answered)));
@@ -153,7 +154,10 @@ pub fn majority_lost(facts: &Facts, evidence: &mut Evidence) {
         let text = "a majority of the voters was running and connected whenever there was no leader";
         evidence.otherwise(DECISIVE, text);
     }
-    evidence.otherwise(DECISIVE, "no majority of the scraped servers was down or isolated while there was no leader");
+    evidence.otherwise(
+        DECISIVE,
+        "no majority of the scraped servers was down or isolated while there was no leader",
+    );
 }
 
 /// Returns the servers that answered their scrapes in the middle of a period.

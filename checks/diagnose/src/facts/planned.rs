@@ -148,6 +148,7 @@ pub fn work(facts: &Facts) -> Vec<String> {
 
     // Nobody plans a restart loop, although each of its stops is orderly.
     let loops = restart_loops(facts);
-    let all = all.filter(|(_, server)| !loops.iter().any(|found| found.is_ongoing && found.server == *server));
+    let all =
+        all.filter(|(_, server)| !loops.iter().any(|found| found.is_ongoing && found.server == *server));
     grouped(all).into_iter().map(|(kind, servers)| format!("{kind} {}", listed(servers))).collect()
 }

@@ -49,7 +49,8 @@ impl Input {
         }
 
         for file in self.files.extract_if(.., |file| file.signs.origin() == Origin::Other) {
-            self.missing.push(format!("{}: left out, because it is the log of an unsupported system", file.name));
+            self.missing
+                .push(format!("{}: left out, because it is the log of an unsupported system", file.name));
         }
     }
 
@@ -71,7 +72,10 @@ impl Input {
         let servers = self.files.iter().map(|file| file.logs.len()).sum::<usize>();
         let is_single = self.samples.len() <= self.servers().len();
         let gaps = [
-            (self.files.is_empty(), "every server's log: journalctl -u SERVICE -a -o json -S -1h > n1.json"),
+            (
+                self.files.is_empty(),
+                "every server's log of the last hour, in files that are named after the servers",
+            ),
             (is_saved, "the running cluster, for its health check and members: raftlab diagnose HOST:PORT"),
             (servers == 1, "the logs of the other servers, from the same time"),
             (!is_saved || is_single, "metrics from before the incident: pass the address of Prometheus"),
@@ -87,7 +91,8 @@ impl Input {
             let pages =
                 self.samples.iter().filter(|sample| sample.reachable && sample.server == server).count();
             let (near, found): (Vec<_>, Vec<_>) = found.into_iter().partition(|finding| finding.weight == 0);
-            for warning in near.into_iter().filter(|near| found.iter().all(|fault| fault.cause != near.cause)) {
+            for warning in near.into_iter().filter(|near| found.iter().all(|fault| fault.cause != near.cause))
+            {
                 self.warnings.push(Warning { server: server.clone(), text: warning.text });
             }
 

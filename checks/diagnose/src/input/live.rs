@@ -6,6 +6,8 @@ pub mod client;
 pub mod credentials;
 mod endpoint;
 mod expiry;
+mod hashes;
+mod roster;
 
 use std::collections::BTreeSet;
 use std::net::ToSocketAddrs;
@@ -22,9 +24,14 @@ use self::credentials::{Credentials, Options};
 use self::endpoint::Endpoint;
 use super::{Input, prometheus, unix_us};
 use crate::facts::listed;
+use crate::systems::api;
 
 /// Maximum number of members that are looked for.
 const MEMBERS_MAX: usize = 15;
+
+/// The warning before the hashes. It comes before the scrapes, which leaves time to interrupt.
+const READS_DATABASE: &str =
+    "to compare their data, each member will read its whole database; --no-hashes skips that";
 
 impl Input {
     /// Adds running Raft servers, with the other members of their cluster, and Prometheus servers.
@@ -62,6 +69,9 @@ impl Input {
         discover(&mut servers, &before, system, options);
         let addresses = listed(servers.iter().map(|one| &one.client.address));
         note(&format!("scraping {addresses} for {:?}", options.watch));
+        if api(system).has_hashes && !options.skips_hashes && before.len() > 1 {
+            note(READS_DATABASE);
+        }
         let clock = (Instant::now(), unix_us(SystemTime::now()));
         in_parallel(&mut servers, |server| server.follow(system, options, clock));
         let after = match members(&servers, system) {
@@ -73,6 +83,11 @@ impl Input {
         before.retain(|member| after.iter().all(|other| other.id != member.id));
         self.removed = before.into_iter().map(|member| member.name).collect();
         self.warnings.extend(in_parallel(&servers, expiry::warnings).into_iter().flatten());
+
+        self.cluster = roster::cluster(&servers, &after, Some(system));
+        if api(system).has_hashes {
+            self.compare_data(&servers, options.skips_hashes);
+        }
         self.add_checks(servers, Ok(after));
         Ok(())
     }
@@ -89,6 +104,7 @@ impl Input {
             has_role || one.seen.fault.is_some() || one.system == Err(Problem::Expired)
         };
         if servers.iter().any(tells) {
+            self.cluster = roster::cluster(&servers, &[], system);
             self.add_checks(servers, Err(why));
             return Ok(());
         }
@@ -98,7 +114,8 @@ impl Input {
             let is_down = matches!(server.seen.silence, Some(Problem::Unreachable(_) | Problem::Hangs));
             is_down || server.seen.refusals.iter().any(Problem::is_server_error)
         };
-        let failed = servers.iter().filter(is_broken).map(|server| format!("{} does not serve", server.name()));
+        let failed =
+            servers.iter().filter(is_broken).map(|server| format!("{} does not serve", server.name()));
         self.checks = Some(Checks { failed: failed.collect(), ..Checks::default() });
 
         let problem = |one: &Endpoint| {

@@ -121,7 +121,8 @@ fn mark_over(lines: &mut [LogLine], led: Option<Moment>, log: &Log) {
         }
     }
     // A new process repeats what still keeps it from its leader, once it has run for a while.
-    let restart = log.moments_of(Transition::Start).filter(|start| start.at_us + AFTERMATH_US < end.at_us).last();
+    let restart =
+        log.moments_of(Transition::Start).filter(|start| start.at_us + AFTERMATH_US < end.at_us).last();
     let (mut stopping_us, mut busy_us) = (None, None);
     for line in lines {
         if line.is("shutdown") || line.is("started") {

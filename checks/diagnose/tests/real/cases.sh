@@ -3,8 +3,13 @@
 CASES=(idle dead-follower quota sealed wiped-disk damaged-database removed-member expired-certificates paused-leader
     transfer rolling-restart client-certificates two-members-removed rare-writes restarted replaced tls auth)
 
+ETCD_CASES=(corrupt-leader corrupt-follower corrupt-two-of-three corrupt-two-of-five corrupt-at-start stale-alarm busy
+    no-majority-left never-started separate-wal kubeadm k3s local-unit checks)
+CASES+=("${ETCD_CASES[@]}")
+
 # Only etcd has a quota, and only Vault a seal. Consul 1.7 has no command that transfers the leadership.
 declare -A ONLY_ON=([quota]=etcd [sealed]=vault [transfer]="etcd nomad vault")
+for name in "${ETCD_CASES[@]}"; do ONLY_ON[$name]=etcd; done
 
 CERTIFICATES=(--cacert ca.pem --cert client.pem --key client.key)
 
@@ -13,11 +18,13 @@ diagnose_everything() { diagnose "$@" $(each address) $(each log); }
 # Incidents.
 
 case_quota() {
-    export QUOTA=$((4 << 20))
+    SETTINGS=("quota-backend-bytes=$((4 << 20))")
     new_cluster
     affect "$LEADER"
     wait_for fills_up
-    diagnose_everything
+    # With this variable, etcdctl refuses the flag --endpoints, and takes no snapshot.
+    point_at "${MEMBERS[@]}"
+    diagnose_with_variables $(each address) $(each log)
     expect_cause quota-exceeded
     # Advice for the future has no command; the write after the repair shows whether the commands were enough.
     by_hand() { :; }
@@ -76,7 +83,7 @@ case_wiped_disk() {
     new_cluster
     affect "$FOLLOWER"
     stop "$FOLLOWER" KILL
-    rm -r "n$FOLLOWER"
+    rm -r "n$FOLLOWER"/*
     start "$FOLLOWER"
     # A Vault server joins again by itself, and then only waits to be unsealed.
     expect_cause_unless_it_heals "$([[ $SYSTEM == vault ]] && echo sealed || echo data-lost)"
@@ -116,7 +123,183 @@ case_expired_certificates() {
     diagnose_everything "${options[@]}"
     expect_cause certificate-expired
     by_hand() { issue server tomorrow; }
-    repair "${options[@]}"
+    # etcd 3.4 gives its hashes only at the port for peers.
+    repair "${CERTIFICATES[@]}"
+}
+
+# Members of etcd whose data differs.
+
+# The repair must not copy the leader's damage, neither to a member nor into the backup.
+case_corrupt_leader() {
+    SETTINGS=(experimental-corrupt-check-time=5s)
+    new_cluster
+    affect 2
+    corrupt 2 b
+    wait_for make_leader 2
+    wait_for has_corrupt_alarm
+    diagnose "$(address 1)" $(each log)
+    expect_cause data-differs
+    expect_servers 2
+    expect_short_report "$(address 1)" $(each log)
+    repair
+    grep -q precious-b backup-*.db || fail "the backup has the damaged value"
+}
+
+# No alarm tells of it, and the history is compacted up to the latest revision.
+case_corrupt_follower() {
+    new_cluster
+    affect "$FOLLOWER"
+    corrupt "$FOLLOWER" b
+    settle
+    etcdctl compact --physical "$(etcdctl put key value -w json | jq .header.revision)"
+    diagnose_everything
+    expect_cause data-differs
+    expect_servers "${AFFECTED[0]}"
+    repair
+}
+
+case_corrupt_two_of_three() {
+    new_cluster
+    corrupt 1 a
+    corrupt 2 b
+    settle
+    diagnose_everything
+    expect_cause data-differs
+    expect_servers
+    expect_no_repair
+}
+
+# While the first is replaced, the second must not lead, and the alarm must stay.
+case_corrupt_two_of_five() {
+    MEMBERS=(1 2 3 4 5) SETTINGS=(experimental-corrupt-check-time=5s)
+    new_cluster
+    affect 1 2
+    corrupt 1 b
+    corrupt 2 b
+    wait_for make_leader 2
+    wait_for has_corrupt_alarm
+    diagnose_everything
+    expect_servers 1 2
+    follow_report 'check|backup|repair'
+    point_at 3
+    has_corrupt_alarm || fail "the alarm was disarmed while n2 is damaged"
+    wait_for names_only 2
+    repair
+}
+
+names_only() { diagnose_everything; holds ".causes[0] | .servers == [\"$NET.$1:$PORT\"] and .safety.verdict == \"safe\"" <"$OUT"; }
+
+# With this check, which kubeadm turns on, the damaged member refuses to start.
+case_corrupt_at_start() {
+    # Only a snapshot tells it its peers early enough.
+    SETTINGS=(experimental-initial-corrupt-check=true snapshot-count=2)
+    new_cluster
+    affect "$FOLLOWER"
+    corrupt "$FOLLOWER" b
+    wait_for not is_running "$FOLLOWER"
+    diagnose_everything
+    expect_cause data-differs
+    expect_servers "$FOLLOWER"
+    repair
+}
+
+case_stale_alarm() {
+    new_cluster
+    api 1 /v3/maintenance/alarm -d '{"action": "ACTIVATE", "alarm": "CORRUPT", "memberID": "1"}'
+    diagnose_everything
+    expect_cause stale-alarm
+    repair
+}
+
+write_and_compact() {
+    while :; do
+        for _ in {1..20}; do api 1 /v3/kv/put -d '{"key": "a2V5"}' >put.json; done
+        etcdctl compact "$(jq -r .header.revision put.json)"
+    done
+}
+
+case_busy() {
+    new_cluster
+    write_and_compact &
+    for _ in {1..10}; do
+        diagnose --for 1s "$(address 1)"
+        expect "equal hashes" '[.members[].has_good_data] == [true, true, true]'
+    done
+}
+
+# Other repairs of etcd, and other ways to run it.
+
+case_no_majority_left() {
+    new_cluster
+    affect 1 2
+    stop 1 KILL
+    stop 2 KILL
+    dd if=/dev/zero of="n1/$DATABASE" bs=4096 seek=2 count=256 conv=notrunc
+    start 1
+    wait_for not is_running 1
+    diagnose_everything
+    expect_cause data-damaged
+    expect_no_repair
+}
+
+case_never_started() {
+    new_cluster
+    add 4
+    diagnose "$(address "$LEADER")"
+    expect_cause stale-voters
+    repair
+}
+
+case_separate_wal() { WAL_DIR=yes; case_damaged_database; }
+
+case_kubeadm() {
+    SUPERVISOR=kubeadm TLS=all
+    new_cluster
+    AFFECTED=(1)
+    corrupt 1 b
+    wait_for make_leader 1
+    kubelet 1 &
+    diagnose "${CERTIFICATES[@]}" "$(address 1)"
+    expect_cause data-differs
+    expect_short_report "${CERTIFICATES[@]}" "$(address 1)"
+    repair "${CERTIFICATES[@]}"
+}
+
+case_k3s() {
+    SUPERVISOR=k3s UNIT=k3s
+    new_cluster
+    AFFECTED=("$FOLLOWER")
+    stop "$FOLLOWER" KILL
+    diagnose "$(address "$LEADER")" $(each log)
+    expect_cause server-down
+    repair
+}
+
+# The unit is found in the control group of a server on this machine.
+case_local_unit() {
+    UNIT=etcd-main
+    new_cluster
+    AFFECTED=("$FOLLOWER")
+    stop "$FOLLOWER" KILL
+    echo "0::/system.slice/$UNIT.service" >cgroup
+    printf '%s\n' '#!/bin/sh' "exec unshare -rm sh -c 'mount --bind cgroup /proc/$(<"n$LEADER.pid")/cgroup && exec \"\$@\"' sh $RAFTLAB \"\$@\"" >in-unit
+    chmod +x in-unit
+    RAFTLAB=./in-unit diagnose "$(address "$LEADER")"
+    expect_cause server-down
+    repair
+}
+
+# The commands that only look at a machine. One line of a log is enough to have each printed.
+case_checks() {
+    local line
+    AFFECTED=(1) SITE=(--data-dir "$PWD")
+    for line in 'wal: no space left on device' 'cannot open database: no locks available' 'bind: address already in use' \
+        'open /var/lib/etcd: permission denied' 'wal: sync duration of 9.1s, expected less than 1s' \
+        'dial tcp 192.0.2.1:2380: x509: certificate has expired' 'soft lockup' 'runtime: out of memory'; do
+        echo "2026-01-10 10:00:00.000000 W | etcdserver: $line" >n1.log
+        diagnose n1.log
+        follow_report check
+    done
 }
 
 # Things that look like incidents and are none.

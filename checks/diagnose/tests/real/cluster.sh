@@ -8,8 +8,10 @@
 #   member_id N    prints the Raft ID                  transfer N     hands the leadership over, to N if it can choose
 #   add N          announces a new member              remove N       retires a member in the regular way
 #   expel N        takes a running member out of Raft  use_tls        gives the system's own tool the certificates
+#   put KEY VALUE  stores a value                      get N KEY      prints a value from the own copy of server N
 
 MEMBERS=(1 2 3)
+KEYS=(a b c)
 TLS=        # Is "peers" for TLS between the servers, or "all" if clients need certificates too.
 AUTH=       # Is set if clients must log in.
 PROMETHEUS= # Is set to turn on HashiCorp's Prometheus telemetry.
@@ -77,6 +79,18 @@ new_cluster() {
     point_at 1
     bootstrap
     settle
+    local key
+    for key in "${KEYS[@]}"; do put "$key" "precious-$key"; done
+}
+
+# Every member must have every value that was acknowledged before the incident.
+compare_data() { each has_data; }
+
+has_data() {
+    local key
+    for key in "${KEYS[@]}"; do
+        [[ $(get "$1" "$key") == "precious-$key" ]] || fail "n$1 has lost the value of $key"
+    done
 }
 
 retire() {

@@ -28,6 +28,8 @@ use_tls() {
 }
 
 write() { consul kv put key value; }
+put() { consul kv put "$1" "$2"; }
+get() { consul kv get -stale -http-addr "$(address "$1")" "$2"; }
 member_id() { echo "$(<"n$1/node-id")"; }
 
 remove() { consul leave -http-addr "$(address "$1")"; }

@@ -2,17 +2,22 @@
 
 OUT=diagnosis.json
 
+SITE=() # The flags that a diagnosis has asked for, to print more commands.
+
 # Sees only its arguments, and a token where the system has one: Vault answers next to nothing without it.
 diagnose() (
     forget_tool_variables
     diagnose_with_variables ${TOKEN:+--token "$TOKEN"} "$@"
 )
 
-# The exit status is kept for the cases that expect a certain one; all others are judged by the JSON.
+# Leaves the verdict as JSON, the report as a person sees it, and the shell in which that person would paste commands.
 diagnose_with_variables() {
     local status=0
-    echo "raftlab diagnose -w json $*" >&2
-    timeout 300 "$RAFTLAB" diagnose -w json "$@" >"$OUT" 2>"${OUT%.json}.err" || status=$?
+    echo "raftlab diagnose ${SITE[*]} $*" >&2
+    export -p | grep -E '^declare -x (ETCDCTL|CONSUL|NOMAD|VAULT)_' >variables.sh || true
+    COLUMNS=80 timeout 300 "$RAFTLAB" diagnose -qv "${SITE[@]}" "$@" >"${OUT%.json}.txt" 2>/dev/null &
+    timeout 300 "$RAFTLAB" diagnose -w json "${SITE[@]}" "$@" >"$OUT" 2>"${OUT%.json}.err" || status=$?
+    wait $! || true
     echo "$status" >status
 }
 
@@ -40,56 +45,94 @@ expect_refusal() {
     if holds '.causes | length > 0' <"$OUT"; then fail "a cause was named without evidence: $(answer)"; fi
 }
 
-# These two stand in for systemd, and act on the servers in AFFECTED.
-systemctl() {
-    local n
-    for n in "${AFFECTED[@]}"; do
-        case $1 in
-            start | stop | restart | reload) "$1" "$n" ;;
-            status) if is_running "$n"; then echo "n$n is running"; else echo "n$n is not running"; return 3; fi ;;
-            *) fail "the harness does not know \`systemctl $*\`" ;;
-        esac
-    done
+expect_servers() {
+    local servers
+    servers=$(jq -nc '$ARGS.positional' --args $(for n; do echo "$NET.$n:$PORT"; done))
+    expect "the servers $servers" "(.causes[0].servers | sort) == $servers"
 }
-journalctl() { local n; for n in "${AFFECTED[@]}"; do tail -n 20 "n$n.log"; done; }
+
+expect_no_repair() {
+    expect "no repair" '.causes[0] | .safety.verdict == "unsafe" and all(.next[]; .kind == "check" or .command == null)'
+    if steps | grep -E '^(backup|repair)'; then fail "a repair was printed although none is safe"; fi
+}
+
+# The short report must have a command, and fit into 20 rows of 80 columns.
+expect_short_report() {
+    (forget_tool_variables; COLUMNS=80 "$RAFTLAB" diagnose -q "${SITE[@]}" "$@" >short.txt || true)
+    (($(fold -w 80 short.txt | wc -l) <= 20)) || fail "short.txt has more than 20 rows"
+    grep -q MEMBER short.txt && grep -q '^ *\$ ' short.txt || fail "short.txt lacks the members or a command"
+}
+
+# Marks the servers that are about to be broken. Commands may run on their machines only.
+affect() {
+    AFFECTED=("$@")
+    SITE=(--unit "$UNIT")
+    # Only etcd logs where its data is.
+    [[ $SYSTEM == etcd ]] || SITE+=(--data-dir "$PWD/n$1")
+}
+
+# Prints the steps of the report, one per line: kind|machine|text|command.
+steps() {
+    awk 'function flush() { if (kind) print kind "|" machine "|" text "|" command; kind = machine = command = "" }
+        /^[^ ]/ { flush(); is_next = $0 == "next"; next }
+        !is_next { next }
+        /^  (check|backup|repair) / { flush(); kind = $1; text = substr($0, 11); next }
+        /^ +On .*:$/ { machine = $0; next }
+        /^ +\$ / { command = substr($0, index($0, "$") + 2) }
+        END { flush() }' "${OUT%.json}.txt"
+}
 
 # A case in which the operator has work to do by hand replaces this.
 by_hand() { fail "the repair has a step without a command: $1"; }
 
-# Marks the servers that are about to be broken, while the cluster can still tell the ID of the first one.
-affect() { AFFECTED=("$@"); MEMBER_ID=$(member_id "$1"); }
-
-fill_in() {
-    local n=${AFFECTED[0]} revision=
-    [[ $1 != *REVISION* ]] || revision=$(revision)
-    jq -rn '$ARGS.named as $values | $ARGS.positional[0] | gsub("\\b(?<word>[A-Z_]+)\\b"; $values[.word] // .word)' \
-        --arg MEMBER_ID "$MEMBER_ID" --arg NAME "n$n" --arg PEER_URL "$(peer_url "$n")" --arg DATA_DIR "$PWD/n$n" \
-        --arg CERT_FILE "$PWD/server.pem" --arg REVISION "$revision" --arg HOST "$NET.$n" --arg PORT "$PEER_PORT" \
-        --arg UNSEAL_KEY "${UNSEAL_KEY:-}" --arg PID "$(cat "n$n.pid" 2>/dev/null)" --args "$1"
-}
+# Runs a command in the shell of the diagnosis. If the report says so, the operator exports the token first.
+paste_here() (
+    forget_tool_variables
+    source variables.sh
+    if [[ $(<"${OUT%.json}.txt") =~ Export\ ([A-Z_]+)\ first ]]; then export "${BASH_REMATCH[1]}=$TOKEN"; fi
+    if [[ $1 == *"operator unseal" ]]; then
+        # It asks for the key on a terminal.
+        { sleep 2; echo "$UNSEAL_KEY"; } | SHELL=bash timeout 150 script -qec "$1" /dev/null
+    else
+        timeout 150 bash -c "$1" </dev/null
+    fi
+)
 
 carry_out() {
-    local kind text command
-    kind=$(jq -r .kind <<<"$1") text=$(jq -r .text <<<"$1") command=$(jq -r '.command // ""' <<<"$1")
-    echo "# $kind: $text"
-    if [[ $command ]]; then
-        command=$(fill_in "$command")
-        echo "\$ $command"
-        # As the step says, Nomad takes no snapshot between a change of members and the next write.
-        [[ $kind != backup || $SYSTEM != nomad ]] || write
-        eval "$command" </dev/null || [[ $kind == check ]] || fail "the $kind step \`$command\` failed"
-    elif [[ $kind == repair ]]; then
-        by_hand "$text"
+    local kind machine text command
+    IFS='|' read -r kind machine text command <<<"$1"
+    echo "# $kind: $text$machine"
+    if [[ -z $command ]]; then
+        [[ $kind == check ]] || by_hand "$text"
+        return
     fi
+
+    echo "\$ $command"
+    if [[ -z $machine ]]; then
+        # nc fails if the port is closed, which is what it is asked to find out.
+        paste_here "$command" || [[ $command == nc\ * && $? == 1 ]] || fail "\`$command\` failed"
+        return
+    fi
+    [[ $machine =~ On\ (n|$NET\.)([0-9]) && " ${AFFECTED[*]} " == *" ${BASH_REMATCH[2]} "* ]] ||
+        fail "\`$command\` is meant for a server that is not affected:$machine"
+    paste_on "${BASH_REMATCH[2]}" "$command" || fail "\`$command\` failed"
+}
+
+# Carries out the steps of the report whose kind matches, exactly as they are printed.
+follow_report() {
+    local all step
+    mapfile -t all < <(steps | grep -E "^($1)\|")
+    ((${#all[@]})) || fail "the report has no steps"
+    for step in "${all[@]}"; do carry_out "$step"; done >>repair.txt 2>&1
+    jq -r ".causes[0].next[] | select(.kind | test(\"$1\")) | .command_name // empty" "$OUT" >>executed
 }
 
 is_diagnosed_healthy() { diagnose "$@" $(each address); holds '.health == "healthy"' <"$OUT"; }
 
 # The arguments are options for the second diagnosis, which leaves the logs out because they still tell of the incident.
 repair() {
-    local steps step
-    mapfile -t steps < <(jq -c '.causes[0].next[] | select(.kind != "last-resort")' "$OUT")
-    for step in "${steps[@]}"; do carry_out "$step"; done >repair.txt 2>&1
+    follow_report 'check|backup|repair'
     settle
     OUT=after-repair.json wait_for is_diagnosed_healthy "$@"
+    compare_data
 }

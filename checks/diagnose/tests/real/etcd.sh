@@ -5,18 +5,45 @@ PORT=2379 PEER_PORT=2380 METRICS=/metrics DATABASE=member/snap/db HEALS= ROLLING
 peer_url() { echo "http${TLS:+s}://$NET.$1:$PEER_PORT"; }
 named_peer() { echo "n$1=$(peer_url "$1")"; }
 
-launch() {
-    local state=new options=(${QUOTA:+--quota-backend-bytes "$QUOTA"})
-    [[ ! -e member-added ]] || state=existing
-    [[ -z $TLS ]] || options+=(--peer-{client-cert-auth,trusted-ca-file=ca.pem,cert-file=server.pem,key-file=server.key})
-    [[ $TLS != all ]] || options+=(--{client-cert-auth,trusted-ca-file=ca.pem,cert-file=server.pem,key-file=server.key})
-    exec etcd --name "n$1" --data-dir "$PWD/n$1" "${options[@]}" \
-        --{listen,advertise}-client-urls="$(address "$1")" --{listen,initial-advertise}-peer-urls="$(peer_url "$1")" \
-        --initial-cluster "$(joined , $(each named_peer))" --initial-cluster-state "$state"
+STATE=new
+SETTINGS=() # Further flags for all members, without their dashes.
+WAL_DIR=    # Is set if the write-ahead logs have directories of their own.
+
+# Prints the flags of member N, without their dashes.
+settings() {
+    local pki=$PWD
+    [[ $SUPERVISOR != kubeadm ]] || pki=/etc/kubernetes/pki/etcd
+    local tls=(client-cert-auth=true "trusted-ca-file=$pki/ca.pem" "cert-file=$pki/server.pem" "key-file=$pki/server.key")
+    printf '%s\n' "name=n$1" "data-dir=$PWD/n$1" ${WAL_DIR:+"wal-dir=$PWD/wal$1/wal"} "${SETTINGS[@]}" \
+        {listen,advertise}-client-urls="$(address "$1")" {listen,initial-advertise}-peer-urls="$(peer_url "$1")" \
+        "initial-cluster=$(joined , $(each named_peer))" "initial-cluster-state=$STATE"
+    [[ -z $TLS ]] || printf 'peer-%s\n' "${tls[@]}"
+    [[ $TLS != all ]] || printf '%s\n' "${tls[@]}"
 }
 
-# An operator copies the settings that `member add` prints to the new member; the file stands for that.
-etcdctl() { command etcdctl "$@" && if [[ $* == *"member add"* ]]; then touch member-added; fi; }
+# Writes the settings of member N, once. From then on, only the printed commands change them.
+install_member() {
+    local name value
+    mkdir -p "m$1"/etc/{default,kubernetes/{manifests,pki/etcd}} "wal$1"
+    if [[ $SUPERVISOR == kubeadm ]]; then
+        cp ca.pem server.pem server.key "m$1/etc/kubernetes/pki/etcd"
+        { printf '%s\n' spec: '  containers:' '  - command:' '    - etcd'; settings "$1" | sed 's/^/    - --/'; } >"$(manifest "$1")"
+    else
+        settings "$1" | while IFS== read -r name value; do
+            name=${name//-/_}
+            echo "ETCD_${name^^}=$value"
+        done >"m$1/etc/default/$UNIT"
+    fi
+}
+
+launch() {
+    [[ -e m$1 ]] || install_member "$1"
+    case $SUPERVISOR in
+        kubeadm) enter "$1" $(sed -n 's/^    - //p' "$(manifest "$1")") ;;
+        k3s) exec > >(sed -u "s/^/$(date -u '+%b %d %T') n$1 k3s[1]: /") 2>&1 ;;
+    esac
+    exec env $(cat $(environment_files "$1")) etcd
+}
 
 bootstrap() {
     [[ $AUTH ]] || return 0
@@ -32,7 +59,8 @@ use_tls() { export ETCDCTL_CACERT=$PWD/ca.pem ETCDCTL_CERT=$PWD/client.pem ETCDC
 leads() { [[ $(api "$1" /metrics) == *$'\netcd_server_is_leader 1'* ]]; }
 serves() { quietly api "$1" /health; }
 write() { etcdctl put key value; }
-revision() { etcdctl endpoint status -w json | jq '.[0].Status.header.revision'; }
+put() { etcdctl put "$1" "$2"; }
+get() { (point_at "$1"; etcdctl get --consistency=s --print-value-only "$2"); }
 
 is_healthy() {
     etcdctl endpoint health --cluster && [[ -z $(etcdctl alarm list) ]] &&
@@ -47,7 +75,7 @@ member_id() {
 transfer() { etcdctl move-leader "$(member_id "$1")"; }
 
 # etcd refuses to change its members until they have all been connected for five seconds.
-add() { wait_for etcdctl member add "n$1" --peer-urls="$(peer_url "$1")"; }
+add() { STATE=existing; wait_for etcdctl member add "n$1" --peer-urls="$(peer_url "$1")"; }
 remove() { wait_for etcdctl member remove "$(member_id "$1")"; }
 expel() { remove "$1"; }
 
@@ -56,3 +84,13 @@ fills_up() {
     while head -c 150000 /dev/urandom | base64 | etcdctl put big; do :; done
     [[ $(etcdctl alarm list) == *NOSPACE* ]]
 }
+
+# Changes the value of a key in the database of member N, as a bad disk would. The member does not notice.
+corrupt() {
+    stop "$1"
+    LC_ALL=C sed -i "s/precious-$2/poisoned-$2/g" "n$1/$DATABASE"
+    start "$1"
+}
+
+has_corrupt_alarm() { [[ $(etcdctl alarm list) == *CORRUPT* ]]; }
+make_leader() { leads "$1" || { point_at "$(leader)"; transfer "$1"; false; }; }

@@ -25,6 +25,8 @@ log_in() { TOKEN=$(api 1 /v1/acl/bootstrap -X PUT | jq -r .SecretID) && export N
 point_at() { export NOMAD_ADDR=$(address "$1"); }
 use_tls() { export NOMAD_CACERT=$PWD/ca.pem NOMAD_CLIENT_CERT=$PWD/client.pem NOMAD_CLIENT_KEY=$PWD/client.key; }
 write() { quietly nomad var put -force key "value=$RANDOM"; }
+put() { quietly nomad var put "$1" "value=$2"; }
+get() { api "$1" "/v1/var/$2?stale" | jq -r .Items.value; }
 member_id() { echo "$(<"n$1/server/node-id")"; }
 
 transfer() { nomad operator raft transfer-leadership -peer-id="$(member_id "$1")"; }

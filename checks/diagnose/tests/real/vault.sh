@@ -25,7 +25,12 @@ configure() {
     [[ -z $PROMETHEUS ]] || echo 'telemetry { prometheus_retention_time = "60s", disable_hostname = true }'
 }
 
-launch() { configure "$1" >"n$1.hcl"; mkdir -p "n$1"; exec vault server -config "n$1.hcl"; }
+# The package creates the data directory, once. Vault does not.
+launch() {
+    [[ -e n$1.hcl ]] || mkdir "n$1"
+    configure "$1" >"n$1.hcl"
+    exec vault server -config "n$1.hcl"
+}
 
 bootstrap() {
     vault operator init -key-shares=1 -key-threshold=1 -format=json >init.json
@@ -39,18 +44,24 @@ bootstrap() {
 unseal() { api "$1" /v1/sys/unseal -X PUT -d "{\"key\": \"$UNSEAL_KEY\"}" | holds '.sealed | not'; }
 unlock() { wait_for unseal "$1"; }
 
-# An operator unseals on the affected servers, and sends all other commands to the leader.
-vault() {
-    [[ $* == "operator unseal"* ]] || { command vault "$@"; return; }
-    local n
-    for n in "${AFFECTED[@]}"; do VAULT_ADDR=$(address "$n") wait_for command vault "$@"; done
-}
-
 point_at() { export VAULT_ADDR=$(address "$1"); }
 use_tls() { export VAULT_CACERT=$PWD/ca.pem VAULT_CLIENT_CERT=$PWD/client.pem VAULT_CLIENT_KEY=$PWD/client.key; }
 leads() { api "$1" /v1/sys/leader | holds .is_self; }
 serves() { quietly api "$1" '/v1/sys/health?standbyok=true'; }
 write() { vault write kv/key "value=$RANDOM"; }
+put() { vault write "kv/$1" "value=$2"; }
+get() { api "$1" "/v1/kv/$2" | jq -r .data.value; }
+
+# A standby forwards every read, so the repaired server must lead. It does once it is the only one that can take over.
+compare_data() {
+    local repaired=${AFFECTED[0]} n
+    for n in "${MEMBERS[@]}"; do [[ $n == "$repaired" || $n == "$LEADER" ]] || stop "$n"; done
+    wait_for takes_over "$repaired"
+    wait_for quietly get "$repaired" a
+    has_data "$repaired"
+}
+
+takes_over() { leads "$1" || { vault operator step-down; sleep 8; false; }; }
 
 is_healthy() {
     api "$LEADER" /v1/sys/storage/raft/autopilot/state |

@@ -4,9 +4,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
-use raftlab_cli::console::{Console, fit};
+use raftlab_cli::console::{Console, fit, text_width};
 use raftlab_cli::{Common, WriteOut};
-use raftlab_diagnose::{Credentials, Diagnosis, Input, Options};
+use raftlab_diagnose::{Credentials, Diagnosis, Input, Options, Page, Site};
 use raftlab_live::directory;
 use raftlab_units::{Failure, exit};
 
@@ -23,6 +23,15 @@ pub struct DiagnoseArgs {
     /// Time to watch running servers
     #[arg(long = "for", value_name = "TIME", default_value = "5s", value_parser = raftlab_units::duration)]
     duration: Duration,
+    /// Do not compare the data of etcd's members. To hash it, each member reads its whole database
+    #[arg(long)]
+    no_hashes: bool,
+    /// Unit of systemd that runs the servers, if the diagnosis does not find it
+    #[arg(long, value_name = "NAME", help_heading = "For the commands of a repair")]
+    unit: Option<String>,
+    /// Data directory of the affected server on its machine, if the diagnosis does not find it
+    #[arg(long, value_name = "DIR", value_parser = absolute_path, help_heading = "For the commands of a repair")]
+    data_dir: Option<String>,
     /// Authority that signs the servers' certificates. The variables of etcdctl, consul, nomad and vault work, too
     #[arg(long, value_name = "FILE", help_heading = "Access")]
     cacert: Option<PathBuf>,
@@ -53,7 +62,22 @@ impl DiagnoseArgs {
         let variables = std::env::vars_os()
             .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
         let credentials = Credentials { cacert, cert, key, server_name: tls_server_name, token, user };
-        Options { watch: duration, credentials, variables: variables.collect() }
+        let site = Site { unit: self.unit.clone(), data_dir: self.data_dir.clone() };
+        Options {
+            watch: duration,
+            credentials,
+            variables: variables.collect(),
+            skips_hashes: self.no_hashes,
+            site,
+        }
+    }
+}
+
+fn absolute_path(path: &str) -> Result<String, &'static str> {
+    if path.starts_with('/') {
+        Ok(path.to_string())
+    } else {
+        Err("the path must start with /: it is used on another machine")
     }
 }
 
@@ -68,10 +92,12 @@ pub(super) fn diagnose(args: &DiagnoseArgs, common: &Common, console: &Console) 
         sources => Input::gather(sources, &args.options(), |note| console.note(note))?,
     };
     let diagnosis = Diagnosis::of(input);
+    let page = Page { width: text_width(), fit };
     console.print(&match common.write_out {
         WriteOut::Json => serde_json::to_string_pretty(&diagnosis).unwrap_or_default() + "\n",
         WriteOut::Simple => format!("{}\n", diagnosis.conclusion),
-        WriteOut::Table => fit(&diagnosis.to_string()),
+        WriteOut::Table if common.verbose > 0 => diagnosis.report(page),
+        WriteOut::Table => diagnosis.summary(page),
     });
     Ok(diagnosis.health.exit_code())
 }

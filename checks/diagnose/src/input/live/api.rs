@@ -20,6 +20,10 @@ pub struct Member {
     pub name: String,
     /// Host and port at which the other servers reach it.
     pub peer: String,
+    /// The same as URLs, if the system lists those.
+    pub peer_urls: Vec<String>,
+    /// True if it has no vote.
+    pub is_learner: bool,
     /// URL or address of its API, if it advertises one.
     pub url: Option<String>,
     /// True if its cluster has contact with it. `None` if no server can tell.
@@ -124,10 +128,14 @@ fn member(row: &Row) -> Member {
     let id = field("id").or_else(|| Some(format!("{:x}", field("number")?.parse::<u64>().ok()?)));
     let (id, name) = (id.unwrap_or_default(), field("name").filter(|name| name != "(unknown)"));
     let is_stale = name.is_none();
+    let urls = field("urls").and_then(|urls| serde_json::from_str(&urls).ok());
+    let lacks_vote = field("voter").is_some_and(|voter| voter == "false" || voter == "non-voter");
     Member {
         name: name.unwrap_or(id.clone()),
         id,
         peer: field("peer").unwrap_or_default(),
+        peer_urls: urls.unwrap_or_else(|| Vec::from_iter(field("peer"))),
+        is_learner: lacks_vote || field("learner").is_some_and(|learner| learner == "true"),
         url: field("url"),
         is_reached: field("healthy").map(|healthy| healthy == "true"),
         fault: is_stale.then_some(("stale-voters", "it is a member, but the cluster knows no such server")),

@@ -57,6 +57,12 @@ impl Input {
         let passed = passed.filter(|one| one.seen.fault.is_none() && one.client.server_errors().is_empty());
         let passed = listed(passed.map(Endpoint::name));
         checks.passed.extend((!passed.is_empty()).then(|| format!("{passed}: own health check passed")));
+        if let Some(revision) = self.cluster.revision.filter(|_| self.cluster.agrees() && members.len() > 1) {
+            checks.passed.push(format!("all members have the same data at revision {revision}"));
+        }
+        checks
+            .failed
+            .extend(self.cluster.differs().then(|| "reads depend on the member that answers".into()));
         self.add_leader(&servers, members.len(), &mut checks);
         self.missing.extend(servers.iter().any(|one| one.seen.has_only_json).then(|| ONLY_JSON.into()));
         self.missing.extend(servers.iter().any(|one| one.client.scheme == "https").then(|| PEER_TLS.into()));
@@ -69,7 +75,7 @@ impl Input {
         self.checks = Some(checks);
     }
 
-    fn add_finding(&mut self, cause: &'static str, weight: i32, server: &str, text: &str) {
+    pub(super) fn add_finding(&mut self, cause: &'static str, weight: i32, server: &str, text: &str) {
         let (server, text) = (server.to_string(), text.to_string());
         self.findings.push(Finding { cause, server, weight, text, is_cumulative: false });
     }
@@ -113,7 +119,9 @@ impl Input {
                 ("server-down", "the other members have no contact with it")
             }
             // It may be catching up, or its own check says what is wrong.
-            (_, Some(false)) => return checks.failed.push(format!("the member {name} answers, but its cluster misses it")),
+            (_, Some(false)) => {
+                return checks.failed.push(format!("the member {name} answers, but its cluster misses it"));
+            }
             (_, None) => return checks.open.push(format!("no leader counts the member {name} as healthy")),
         };
         checks.failed.push(format!("the member {name} is missing"));
@@ -168,7 +176,7 @@ pub fn advice(server: &Endpoint, system: Option<System>, problem: &Problem) -> S
 }
 
 /// Returns whether the cluster has contact with a member. `None` if no server can tell.
-fn contact(member: &Member, servers: &[Endpoint], members: &[Member]) -> Option<bool> {
+pub fn contact(member: &Member, servers: &[Endpoint], members: &[Member]) -> Option<bool> {
     if let Some(is_reached) = member.is_reached {
         // Autopilot needs up to a minute to notice a death. A closed port is no proof if all are closed to this machine.
         let answers = servers.iter().any(|server| server.is(member) && server.answers());

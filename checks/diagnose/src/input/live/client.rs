@@ -89,11 +89,24 @@ impl Client {
 
     /// Sends a GET, or a POST if there is a body. Returns the status and the body of the answer.
     pub fn send(&self, path: &str, body: Option<&Value>) -> Result<(u16, String), Problem> {
-        let request = Request::builder().uri(format!("{}{path}", self.base));
+        self.send_by(if body.is_some() { "POST" } else { "GET" }, path, body)
+    }
+
+    /// Returns the JSON of a successful answer to a request with any method. etcd has a GET with a body.
+    pub fn json_by(&self, method: &str, path: &str, body: Option<&Value>) -> Result<Value, Problem> {
+        let (status, text) = self.send_by(method, path, body)?;
+        serde_json::from_str(&text)
+            .ok()
+            .filter(|_| status == 200)
+            .ok_or_else(|| Problem::status(status, path, &text))
+    }
+
+    fn send_by(&self, method: &str, path: &str, body: Option<&Value>) -> Result<(u16, String), Problem> {
+        let request = Request::builder().method(method).uri(format!("{}{path}", self.base));
         let request = self.header.iter().fold(request, |request, (name, value)| request.header(name, value));
         let exchange = || {
             let mut answer = match body {
-                Some(body) => self.agent.run(request.method("POST").body(body.to_string())?)?,
+                Some(body) => self.agent.run(request.body(body.to_string())?)?,
                 None => self.agent.run(request.body(())?)?,
             };
             let body = answer.body_mut().with_config().limit(ANSWER_BYTES_MAX).lossy_utf8(true);

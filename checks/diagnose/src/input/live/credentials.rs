@@ -22,6 +22,19 @@ pub struct Options {
     pub credentials: Credentials,
     /// The environment. Of it, the variables of `etcdctl`, `consul`, `nomad` and `vault` are read.
     pub variables: BTreeMap<String, String>,
+    /// True if the data of etcd's members is not compared. To hash it, each member reads its whole database.
+    pub skips_hashes: bool,
+    /// Settings of the affected server, for the commands of a repair.
+    pub site: Site,
+}
+
+/// Settings of a server that the user tells. Each takes precedence over what servers and logs show.
+#[derive(Clone, Default)]
+pub struct Site {
+    /// Name of its unit of systemd.
+    pub unit: Option<String>,
+    /// Absolute path of its data directory, on its own machine.
+    pub data_dir: Option<String>,
 }
 
 /// Certificates, token and password of a client.

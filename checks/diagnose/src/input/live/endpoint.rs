@@ -177,6 +177,10 @@ impl Endpoint {
         own.map_or(&self.client.address, |sample| &sample.server).clone()
     }
 
+    pub fn url(&self) -> String {
+        format!("{}://{}", self.client.scheme, self.client.address)
+    }
+
     pub fn is(&self, member: &Member) -> bool {
         self.seen.id.as_ref().is_some_and(|id| *id == member.id || *id == member.peer)
     }

@@ -96,7 +96,9 @@ fn config(tls: &Credentials) -> Option<ClientConfig> {
     let builder = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions().ok()?;
     let builder = builder.with_root_certificates(roots);
     match tls.cert.as_ref().zip(tls.key.as_ref()) {
-        Some((cert, key)) => builder.with_client_auth_cert(read(cert), PrivateKeyDer::from_pem_file(key).ok()?).ok(),
+        Some((cert, key)) => {
+            builder.with_client_auth_cert(read(cert), PrivateKeyDer::from_pem_file(key).ok()?).ok()
+        }
         None => Some(builder.with_no_client_auth()),
     }
 }

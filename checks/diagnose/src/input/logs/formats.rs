@@ -187,7 +187,8 @@ impl Entry {
         };
         self.writer = fields.contains_key("@message").then_some(Writer::Hashicorp);
         // logrus writes these fields. The supported systems use other libraries for JSON.
-        self.has_other_format = fields.contains_key("msg") && fields.contains_key("time") && !fields.contains_key("ts");
+        self.has_other_format =
+            fields.contains_key("msg") && fields.contains_key("time") && !fields.contains_key("ts");
         let mut take = |names: &[&str]| names.iter().find_map(|name| fields.remove(*name)).map(words);
         let time = take(&["__REALTIME_TIMESTAMP", "ts", "@timestamp", "time"]);
         self.time_us = self.time_us.or_else(|| time_us(&time?));

@@ -11,6 +11,7 @@ use super::phrases::Rule;
 use super::wording::is_about_contact;
 use crate::input::RoleChange;
 use crate::secrets::{hide, shorten};
+use crate::setup::Setup;
 
 /// Number of bytes of a line that are kept, and that are printed.
 const KEPT_BYTES: usize = 800;
@@ -27,8 +28,17 @@ const MOMENTS_MAX: usize = 200;
 const TRANSITIONS_MAX: usize = 2000;
 
 /// The events by which a server shows that it has found the others, or that its leader or its peers have changed.
-const CONTACT_EVENTS: [&str; 9] =
-    ["has-leader", "ready", "unsealed", "peer-back", "peer-seen", "peer-restarted", "replicating", "transfer", "member-left"];
+const CONTACT_EVENTS: [&str; 9] = [
+    "has-leader",
+    "ready",
+    "unsealed",
+    "peer-back",
+    "peer-seen",
+    "peer-restarted",
+    "replicating",
+    "transfer",
+    "member-left",
+];
 
 /// A line of a log, and where it is.
 #[derive(Clone, Debug)]
@@ -103,6 +113,8 @@ pub struct Log {
     pub transitions: VecDeque<(Moment, Transition)>,
     /// The warnings and errors, by their pattern.
     pub errors: HashMap<String, Errors>,
+    /// The settings that the log shows.
+    pub setup: Setup,
     kinds: HashMap<(usize, Option<String>), VecDeque<LogLine>>,
     /// True once a line had a time with a year.
     is_dated: bool,
@@ -129,6 +141,7 @@ impl Log {
             self.add_error(entry, moment, quote);
         }
         self.add_transition(entry, moment);
+        self.setup.read_line(text, entry.program.as_deref());
         if is("role") || is("has-leader") {
             self.add_role(moment.at_us, text);
         }
@@ -175,7 +188,9 @@ impl Log {
     fn add_transition(&mut self, entry: &Entry, moment: Moment) {
         // HashiCorp's servers announce a start or a stop without a time. It is that of the next line.
         let has_time = entry.time_us.is_some() || entry.clock.is_some();
-        if let Some((last, _)) = self.transitions.back_mut().filter(|_| self.is_transition_undated && has_time) {
+        if let Some((last, _)) =
+            self.transitions.back_mut().filter(|_| self.is_transition_undated && has_time)
+        {
             last.at_us = moment.at_us;
             self.is_transition_undated = false;
         }
@@ -298,6 +313,9 @@ impl LogLine {
 
     /// Returns the server at which the line locates its cause.
     pub fn at(&self) -> Option<&String> {
+        if self.rule.message.is_about_cluster() {
+            return None;
+        }
         if self.rule.message.is_about_peer() { self.peer.as_ref() } else { Some(&self.server) }
     }
 

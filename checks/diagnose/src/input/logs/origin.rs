@@ -48,7 +48,8 @@ impl Signs {
 
         let is_crash = entry.level == Level::Fatal && !entry.has_level;
         let is_shared = entry.rules.iter().any(|rule| rule.message.anywhere || !rule.message.is_generic());
-        let fits_format = matches!(entry.writer, Some(Writer::Etcd | Writer::Hashicorp)) && !entry.rules.is_empty();
+        let fits_format =
+            matches!(entry.writer, Some(Writer::Etcd | Writer::Hashicorp)) && !entry.rules.is_empty();
         self.has_shared_message |= is_crash || is_shared || fits_format;
     }
 

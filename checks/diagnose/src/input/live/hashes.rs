@@ -1,0 +1,256 @@
+//! Compares the data of etcd's members.
+//!
+//! **Problem.** Raft keeps the logs equal, but a bad disk or a bug can change one member's database. etcd's alarm CORRUPT
+//! is raised on all members alike, and only if its check is turned on. A repair that trusts the wrong member copies the
+//! damage to the others.
+//!
+//! **Idea.** Each member hashes its keys and values. Hashes are comparable if they end at the same revision and start at
+//! the same compact revision. The data of a majority counts as good.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use super::api;
+use super::client::{Client, Problem};
+use super::endpoint::Endpoint;
+use crate::cluster::{Cluster, Digest, Member};
+use crate::evidence::{DECISIVE, STRONG};
+use crate::facts::{grouped, listed};
+use crate::input::Input;
+
+/// Time that a member may take to read its whole database.
+const HASH_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// Number of attempts. A write or a compaction between two members' answers spoils one.
+const ATTEMPTS: usize = 3;
+
+/// The revision that stands for a member's latest one.
+const LATEST: u64 = 0;
+
+const PEER_ADVICE: &str =
+    "This version gives hashes only to peers: pass --cacert, --cert and --key that they accept";
+
+/// Progress of a member's state machine.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Status {
+    applied_index: u64,
+    revision: u64,
+    has_corrupt_alarm: bool,
+}
+
+/// The revisions that a hash covers.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Range {
+    compact_revision: u64,
+    revision: u64,
+}
+
+/// A member that answers.
+struct Source<'a> {
+    id: String,
+    member: Member,
+    server: &'a Endpoint,
+    status: Status,
+}
+
+impl Input {
+    /// Compares the data of all members that answer, and adds what that shows.
+    pub(super) fn compare_data(&mut self, servers: &[Endpoint], skips_hashes: bool) {
+        let mut sources = sources(&self.cluster, servers);
+        self.cluster.has_corrupt_alarm = sources.iter().any(|source| source.status.has_corrupt_alarm);
+        self.cluster.revision = sources.iter().map(|source| source.status.revision).min();
+
+        // A single member has no other to differ from.
+        if self.cluster.listed().count() == 1 {
+            self.cluster.members[0].has_good_data = Some(true);
+            return self.add_comparison();
+        }
+
+        let problem = if skips_hashes {
+            Some("--no-hashes was given".to_string())
+        } else {
+            compare(&mut self.cluster, &mut sources)
+        };
+        self.add_comparison();
+
+        let missing = listed(self.cluster.listed().filter(|it| it.digest.is_none()).map(|it| &it.name));
+        let why = problem.unwrap_or("no answer".into());
+        self.cluster.uncompared =
+            (!missing.is_empty()).then(|| format!("the data of {missing} was not compared: {why}"));
+    }
+
+    /// Turns the digests and the alarm into evidence.
+    fn add_comparison(&mut self) {
+        let cluster = &self.cluster;
+        let revision = cluster.revision.unwrap_or_default();
+        let with_data = |is_good| cluster.members.iter().filter(move |it| it.has_good_data == Some(is_good));
+        let good = listed(with_data(true).map(|member| &member.name));
+
+        let mut findings = Vec::new();
+        for odd in with_data(false) {
+            let text = format!("its data at revision {revision} differs from that of {good}, which agree");
+            findings.push(("data-differs", DECISIVE + STRONG, odd.alias.clone(), text));
+        }
+        if cluster.differs() && good.is_empty() {
+            let groups = cluster.by_digest().into_iter().map(|(_, names)| listed(names)).collect::<Vec<_>>();
+            let text =
+                format!("no majority has the same data at revision {revision}: {}", groups.join(" | "));
+            findings.push(("data-differs", DECISIVE + STRONG, String::new(), text));
+        }
+        if cluster.has_corrupt_alarm {
+            let (cause, text) = if cluster.agrees() {
+                ("stale-alarm", "the alarm CORRUPT is raised, but all members have the same hash")
+            } else {
+                ("data-differs", "the alarm CORRUPT is raised. Every member shows it, whichever is damaged")
+            };
+            findings.push((cause, DECISIVE, String::new(), text.to_string()));
+        }
+
+        for (cause, weight, server, text) in findings {
+            self.add_finding(cause, weight, &server, &text);
+        }
+    }
+}
+
+/// Returns the members that tell their status.
+fn sources<'a>(cluster: &Cluster, servers: &'a [Endpoint]) -> Vec<Source<'a>> {
+    let source = |member: &Member| {
+        let id = member.id.clone()?;
+        let server = servers.iter().find(|server| server.answers() && Some(server.url()) == member.url)?;
+        let status = status(server, &id)?;
+        Some(Source { id, member: member.clone(), server, status })
+    };
+    cluster.members.iter().filter_map(source).collect()
+}
+
+/// Asks for a member's status. `None` if another server answers at its address, as behind a load balancer.
+fn status(server: &Endpoint, id: &str) -> Option<Status> {
+    let answer = api::ask(&server.client, "/v3/maintenance/status").ok()?;
+    let status = Status {
+        applied_index: number(&answer["raftAppliedIndex"]).unwrap_or_default(),
+        revision: number(&answer["header"]["revision"])?,
+        has_corrupt_alarm: answer["errors"].to_string().contains("CORRUPT"),
+    };
+    is_from(&answer, id).then_some(status)
+}
+
+fn is_from(answer: &Value, id: &str) -> bool {
+    number(&answer["header"]["member_id"]).is_none_or(|member_id| format!("{member_id:x}") == id)
+}
+
+/// Stores a digest for each member that can be compared. Returns the reason if one that answers cannot.
+fn compare(cluster: &mut Cluster, sources: &mut [Source<'_>]) -> Option<String> {
+    let mut problem = None;
+    for attempt in 0..ATTEMPTS {
+        // A member refuses to hash up to its compact revision by number, although that may be its latest one.
+        let lowest = sources.iter().map(|source| source.status.revision).min()?;
+        let are_level = sources.iter().all(|source| source.status.revision == lowest);
+        let revision = if are_level && attempt != 1 { LATEST } else { lowest };
+
+        // One member at a time, so that a majority keeps its full speed.
+        let answers: Vec<_> = sources.iter().map(|source| hash(source, revision)).collect();
+        let is_at_rest = refresh(sources);
+
+        // Only hashes of the same range are comparable. The range that most members have is taken.
+        let hashes = answers.iter().enumerate().filter_map(|(index, it)| Some((index, it.clone().ok()?)));
+        let by_range = grouped(hashes.map(|(index, (range, hash))| (range, (index, hash))));
+        let (range, hashes) = by_range.into_iter().max_by_key(|(_, hashes)| hashes.len()).unzip();
+        let hashes = BTreeMap::from_iter(hashes.unwrap_or_default());
+        cluster.revision = Some(range.map_or(lowest, |range| range.revision));
+        cluster.compact_revision = range.map(|range| range.compact_revision);
+        cluster.set_digests(&digests(sources, &hashes, is_at_rest));
+        if hashes.len() == sources.len() {
+            return None;
+        }
+
+        let failure = answers.into_iter().find_map(Result::err);
+        let may_pass = matches!(failure, None | Some(Problem::Status(400 | 500, ..)));
+        problem = Some(failure.map_or("its compact revision differs".into(), |failure| failure.to_string()));
+        if !may_pass {
+            break;
+        }
+    }
+    problem
+}
+
+/// Asks for each status again. Returns whether all members have applied the same entries, and none since the last time.
+fn refresh(sources: &mut [Source<'_>]) -> bool {
+    let applied_index = sources[0].status.applied_index;
+    let mut is_at_rest = applied_index > 0;
+    for source in sources {
+        let status = status(source.server, &source.id);
+        is_at_rest &= status == Some(source.status) && source.status.applied_index == applied_index;
+        source.status = status.unwrap_or(source.status);
+    }
+    is_at_rest
+}
+
+/// Returns the digests by the members' IDs. `hashes` has the comparable hashes, by their positions in `sources`.
+fn digests(
+    sources: &[Source<'_>],
+    hashes: &BTreeMap<usize, u64>,
+    is_at_rest: bool,
+) -> BTreeMap<String, Digest> {
+    let hashed_revisions: Vec<u64> = hashes.keys().map(|index| sources[*index].status.revision).collect();
+
+    let mut digests = BTreeMap::new();
+    for (index, source) in sources.iter().enumerate() {
+        let hash = hashes.get(&index).copied();
+        let last_revision = is_at_rest.then_some(source.status.revision);
+
+        // Even without a hash, a member differs if the same entries have led it to another revision.
+        let is_astray =
+            !hashes.is_empty() && last_revision.is_some_and(|last| !hashed_revisions.contains(&last));
+        if hash.is_some() || is_astray {
+            digests.insert(source.id.clone(), Digest { hash, last_revision });
+        }
+    }
+    digests
+}
+
+/// Has a member hash its data up to a revision.
+fn hash(source: &Source<'_>, revision: u64) -> Result<(Range, u64), Problem> {
+    let request = json!({ "revision": revision });
+    let mut client = patient_client(&source.server.url(), source.server)?;
+    client.header.clone_from(&source.server.client.header);
+    let answer = match client.json("/v3/maintenance/hashkv", Some(&request)) {
+        Err(refusal @ Problem::Status(..)) if !refusal.to_string().contains("mvcc: ") => {
+            let is_old = matches!(refusal, Problem::Status(404, ..));
+            let refusal =
+                if is_old { Problem::Tls("no certificate for peers".into(), PEER_ADVICE) } else { refusal };
+            hash_as_peer(source, &request).unwrap_or(Err(refusal))?
+        }
+        answer => answer?,
+    };
+
+    let no_hash = || Problem::status(200, "/v3/maintenance/hashkv", "the answer has no hash of this member");
+    let latest = number(&answer["header"]["revision"]).filter(|_| is_from(&answer, &source.id));
+    let latest = latest.ok_or_else(no_hash)?;
+    let range = Range {
+        // It is -1 before the first compaction.
+        compact_revision: number(&answer["compact_revision"]).unwrap_or_default(),
+        revision: if revision == LATEST { latest } else { revision },
+    };
+    Ok((range, number(&answer["hash"]).ok_or_else(no_hash)?))
+}
+
+/// Asks at the port for peers, where etcd's own check does: etcd 3.4 and early 3.5 give clients a hash only by gRPC.
+///
+/// `None` if that port wants a certificate and there is none. The attempt would only add an error to the server's log.
+fn hash_as_peer(source: &Source<'_>, request: &Value) -> Option<Result<Value, Problem>> {
+    let url = source.member.peer_urls.first()?;
+    let has_certificates = source.server.tls.cacert.is_some() && source.server.tls.cert.is_some();
+    let ask = || patient_client(url, source.server)?.json_by("GET", "/members/hashkv", Some(request));
+    (url.starts_with("http://") || has_certificates).then(ask)
+}
+
+fn patient_client(url: &str, server: &Endpoint) -> Result<Client, Problem> {
+    Client::new(url, &server.tls, HASH_TIMEOUT).map_err(|failure| Problem::Unreachable(failure.message))
+}
+
+/// Reads a number. etcd's gateway writes those of 64 bits as strings.
+fn number(value: &Value) -> Option<u64> {
+    value.as_u64().or_else(|| value.as_str()?.parse().ok())
+}

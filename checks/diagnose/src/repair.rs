@@ -1,0 +1,247 @@
+//! Turns the steps of a cause into a plan for this cluster: whether it is safe now, and commands that can be pasted.
+//!
+//! Three rules keep a repair from making things worse:
+//!
+//! - A repair that is not safe now is left out, and the reason takes its place.
+//! - One that destroys something has commands only if the running cluster shows that it is safe.
+//! - A command is printed whole or not at all. If one of its values is not known, the step is only described.
+
+mod safety;
+mod values;
+
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+use raftlab_observe::System;
+use serde::{Deserialize, Serialize};
+
+pub use self::safety::{Risk, Safety};
+use crate::cluster::Member;
+use crate::input::Input;
+use crate::setup::Supervisor;
+use crate::systems::api;
+use crate::table::{Cause, TABLE, fill_in, parse};
+
+/// The commands by their group, and then by their name.
+static COMMANDS: LazyLock<BTreeMap<String, BTreeMap<String, String>>> =
+    LazyLock::new(|| parse("commands.toml", include_str!("commands.toml")));
+
+/// A step for any system, with placeholders. `causes.toml` explains the fields.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Template {
+    say: String,
+    run: Option<String>,
+    there: bool,
+    loses: Option<String>,
+    only: Option<Vec<System>>,
+    when: Vec<Condition>,
+    procedure: Option<String>,
+}
+
+/// A circumstance without which a step is left out.
+#[derive(Clone, Copy, Debug, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum Condition {
+    /// The leader is one of the affected servers.
+    Leads,
+    /// The cluster lists the server, or was not asked.
+    Listed,
+    /// The server keeps its write-ahead log in a directory of its own.
+    WalDir,
+    K3s,
+    NotK3s,
+    /// The alarm CORRUPT is raised, and after this repair all members have the same data.
+    LastOdd,
+    /// The history has revisions that are not compacted, or that is not known.
+    History,
+}
+
+/// A step for an operator.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Step {
+    /// Purpose of the step.
+    pub kind: StepKind,
+    /// Instruction, in sentences.
+    pub text: String,
+    /// A command for a shell, complete as it is. `None` if the step must be done by hand.
+    pub command: Option<String>,
+    /// Name of that command in the table of commands, such as `etcd.remove`.
+    pub command_name: Option<String>,
+    /// The server on whose machine the command must run. `None` if it runs where the diagnosis did.
+    pub on: Option<String>,
+    /// Data that the step destroys. A check and a backup come before every such step.
+    pub loses: Option<String>,
+}
+
+/// Purpose of a step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, strum::Display)]
+#[serde(rename_all = "kebab-case")]
+#[strum(serialize_all = "lowercase")]
+pub enum StepKind {
+    /// Confirms the cause, and changes nothing.
+    Check,
+    /// Saves the data.
+    Backup,
+    /// Removes the cause.
+    Repair,
+    /// Belongs to the way out if the repair is impossible.
+    LastResort,
+}
+
+/// The advice for one cause.
+#[derive(Debug, Default, Serialize)]
+pub struct Plan {
+    /// Whether the repair is safe now. `None` if it risks nothing.
+    pub safety: Option<Safety>,
+    /// Steps for an operator, in order.
+    pub next: Vec<Step>,
+    /// What the commands need besides, and the flags with which more steps would have one.
+    pub hints: Vec<String>,
+}
+
+/// A cluster, and the servers in it that a cause affects.
+struct Situation<'a> {
+    input: &'a Input,
+    system: System,
+    affected: Vec<Member>,
+}
+
+impl Cause {
+    /// Returns the steps for an operator of this system, as far as they can be told without a look at the cluster.
+    pub fn steps(&self, system: System) -> Vec<Step> {
+        Plan::of(self, &[], system, &Input::default()).next
+    }
+}
+
+impl Plan {
+    /// Plans the repair of a cause at these servers.
+    pub(crate) fn of(cause: &Cause, servers: &[String], system: System, input: &Input) -> Plan {
+        let affected = servers.iter().map(|name| values::resolve(name, input)).collect();
+        let situation = Situation { input, system, affected };
+        let safety = cause.risk.map(|risk| situation.safety(risk));
+        let mut plan = Plan { safety, ..Plan::default() };
+
+        // Servers lose their data one at a time, each after a diagnosis of its own.
+        let limit = if cause.risk.is_some_and(Risk::destroys) { 1 } else { usize::MAX };
+        let unnamed = [values::resolve("the affected server", input)];
+        let targets =
+            if servers.is_empty() { &unnamed } else { &situation.affected[..limit.min(servers.len())] };
+
+        plan.add(&cause.check, StepKind::Check, &situation, targets);
+        if !matches!(plan.safety, Some(Safety::Unsafe(_))) {
+            if cause.risk.is_some_and(Risk::destroys) {
+                plan.add(&TABLE.procedures["snapshot"], StepKind::Backup, &situation, targets);
+            }
+            plan.add(&cause.repair, StepKind::Repair, &situation, targets);
+        }
+        plan.add(&cause.last_resort, StepKind::LastResort, &situation, targets);
+
+        let uses_tool = plan.next.iter().any(|step| step.command.is_some() && step.on.is_none());
+        if let Some(variable) = situation.missing_secret().filter(|_| uses_tool) {
+            plan.hints.insert(0, format!("Export {variable} first: the commands do not repeat your secret."));
+        }
+        if matches!(plan.safety, Some(Safety::Unknown(_))) && cause.risk.is_some_and(Risk::destroys) {
+            plan.withhold_commands();
+        }
+        plan
+    }
+
+    /// Returns the sentences that come before the steps.
+    pub(crate) fn preface(&self) -> impl Iterator<Item = String> {
+        self.safety.iter().map(Safety::to_string).chain(self.hints.iter().cloned())
+    }
+
+    /// Adds the steps of these templates. A procedure is repeated for each target, and other steps are about the first.
+    fn add(&mut self, templates: &[Template], kind: StepKind, situation: &Situation<'_>, targets: &[Member]) {
+        for template in templates.iter().filter(|template| situation.needs(template, &targets[0])) {
+            match &template.procedure {
+                Some(name) => {
+                    for target in targets.chunks(1) {
+                        self.add(&TABLE.procedures[name], kind, situation, target);
+                    }
+                }
+                None => self.add_step(template, kind, situation, &targets[0]),
+            }
+        }
+    }
+
+    fn add_step(&mut self, template: &Template, kind: StepKind, situation: &Situation<'_>, target: &Member) {
+        // A step about a setting that this system lacks is left out.
+        let text = fill_in(&template.say.replace("{server}", "\0"), &api(situation.system).words);
+        if text.contains('{') {
+            return;
+        }
+
+        let text = text.replace('\0', &target.name);
+        let loses = template.loses.clone();
+        let mut step = Step { kind, text, command: None, command_name: None, on: None, loses };
+        if let Some(name) = &template.run {
+            let found = situation.command(name, target);
+            let filled = found.as_ref().map(|(_, command)| values::fill(command, &situation.values(target)));
+            match filled {
+                Some(Ok(command)) => {
+                    step.command = Some(command);
+                    step.command_name = found.map(|(full_name, _)| full_name);
+                    step.on = template.there.then(|| values::machine(target));
+                }
+                Some(Err("unit")) => self.hint("For commands that use systemd, add --unit NAME."),
+                Some(Err("data-dir")) if target.setup.supervisor != Supervisor::K3s => {
+                    self.hint(&format!("For commands on the data of {}, add --data-dir DIR.", target.name));
+                }
+                _ => {}
+            }
+        }
+        self.next.push(step);
+    }
+
+    fn hint(&mut self, text: &str) {
+        if !self.hints.iter().any(|hint| hint == text) {
+            self.hints.push(text.to_string());
+        }
+    }
+
+    /// Leaves only the words of the steps that change something.
+    fn withhold_commands(&mut self) {
+        self.hints.clear();
+        for step in self.next.iter_mut().filter(|step| step.kind != StepKind::Check) {
+            step.command = None;
+            step.command_name = None;
+            step.on = None;
+        }
+    }
+}
+
+impl Situation<'_> {
+    /// Returns whether a step applies to this system and this server.
+    fn needs(&self, template: &Template, target: &Member) -> bool {
+        let cluster = &self.input.cluster;
+        let holds = |condition: &Condition| match condition {
+            Condition::Leads => !cluster.is_listed || self.affected.iter().any(Member::leads),
+            Condition::Listed => !cluster.is_listed || target.id.is_some(),
+            Condition::WalDir => target.setup.wal_dir.is_some(),
+            Condition::K3s => target.setup.supervisor == Supervisor::K3s,
+            Condition::NotK3s => target.setup.supervisor != Supervisor::K3s,
+            Condition::LastOdd => {
+                let is_good = |member: &Member| member.has_good_data == Some(true) || member.id == target.id;
+                cluster.has_corrupt_alarm && cluster.listed().all(is_good)
+            }
+            Condition::History => cluster.revision.is_none() || cluster.compact_revision < cluster.revision,
+        };
+        template.only.as_ref().is_none_or(|only| only.contains(&self.system))
+            && template.when.iter().all(holds)
+    }
+
+    /// Returns the full name and the text of a command for this server, if the table has one.
+    fn command(&self, name: &str, target: &Member) -> Option<(String, &'static str)> {
+        let supervisor = if target.setup.supervisor == Supervisor::Kubeadm { "kubeadm" } else { "systemd" };
+        let system = api(self.system).words.get("program").map_or("any", String::as_str);
+
+        // Only a supervisor that is known may act on raftlab's own servers, which have no standard unit.
+        let is_supervised = system != "any" || target.setup.supervisor != Supervisor::Unknown;
+        let groups = is_supervised.then_some(supervisor).into_iter().chain([system, "any"]);
+        groups
+            .into_iter()
+            .find_map(|group| Some((format!("{group}.{name}"), COMMANDS[group].get(name)?.as_str())))
+    }
+}

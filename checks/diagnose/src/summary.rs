@@ -1,0 +1,235 @@
+//! The short report: the verdict, the members and the first action, in 20 lines.
+//!
+//! Each part gets its rows in the order of importance, and the parts are then printed in the order of reading.
+
+use std::fmt::Write as _;
+
+use crate::cluster::{Member, MemberState};
+use crate::diagnosis::{Diagnosis, Health};
+use crate::evidence::Confidence;
+use crate::input::live::client::authority;
+use crate::repair::{Plan, StepKind};
+use crate::secrets::shorten;
+
+/// Number of rows of the terminal that the short report may take.
+const ROWS_MAX: usize = 20;
+
+/// Number of members that the short report lists. Those with a problem come first.
+const MEMBERS_MAX: usize = 5;
+
+/// Number of columns of a name in the table of members.
+const NAME_WIDTH_MAX: usize = 21;
+
+/// A terminal's width, and the way to fit text into it.
+#[derive(Clone, Copy, Debug)]
+pub struct Page {
+    /// Number of columns.
+    pub width: usize,
+    /// Wraps one line to that width.
+    pub fit: fn(&str) -> String,
+}
+
+/// The rows that are still free.
+struct Budget {
+    page: Page,
+    rows: usize,
+}
+
+impl Page {
+    /// Wraps all lines but the commands. The terminal wraps those without a line break, so that they can be pasted.
+    fn lay_out(self, text: &str) -> String {
+        let fit = |line: &str| {
+            if line.trim_start().starts_with("$ ") { line.to_string() } else { (self.fit)(line) }
+        };
+        text.lines().map(|line| fit(line) + "\n").collect()
+    }
+
+    fn count_rows(self, text: &str) -> usize {
+        text.lines().map(|line| line.chars().count().div_ceil(self.width.max(1)).max(1)).sum()
+    }
+}
+
+impl Budget {
+    /// Returns the text as it is printed, if all of it fits.
+    fn take(&mut self, text: &str) -> Option<String> {
+        let text = self.page.lay_out(text);
+        self.rows = self.rows.checked_sub(self.page.count_rows(&text))?;
+        Some(text)
+    }
+
+    /// Returns a line in at most this many rows, without its middle if necessary. It is empty if no row is free.
+    fn take_shortened(&mut self, line: &str, rows_max: usize) -> String {
+        let page = self.page;
+        let rows_max = rows_max.min(self.rows);
+        let lengths = (page.width / 2..=page.width * rows_max).rev().step_by(8);
+        let mut versions = lengths.map(|bytes| shorten(line, bytes));
+        let fitting = versions.find(|version| page.count_rows(&page.lay_out(version)) <= rows_max);
+        fitting.and_then(|version| self.take(&version)).unwrap_or_default()
+    }
+
+    /// Returns the first few items, each after a label, and says how many more there are.
+    fn take_list(&mut self, label: &str, items: &[String], count_max: usize) -> String {
+        let mut text = String::new();
+        for (index, item) in items.iter().enumerate().take(count_max) {
+            let more = if index + 1 == count_max { items.len() - count_max } else { 0 };
+            let more = if more > 0 { format!(" ({more} more with -v)") } else { String::new() };
+            text += &self.take_shortened(&format!("{label}  {item}{more}"), 2);
+        }
+        text
+    }
+}
+
+impl Diagnosis {
+    /// Formats all of the diagnosis for a terminal.
+    pub fn report(&self, page: Page) -> String {
+        page.lay_out(&self.to_string())
+    }
+
+    /// Formats the verdict, the members and the first action, in at most 20 rows of a terminal.
+    pub fn summary(&self, page: Page) -> String {
+        let first = self.named().next();
+        let is_open = first.is_none() && self.health != Health::Healthy;
+
+        // The last row points to the rest.
+        let mut budget = Budget { page, rows: ROWS_MAX - 1 };
+        let verdict = budget.take_shortened(&format!("DIAGNOSIS {}", self.conclusion), 3);
+        let members = budget.take(&member_table(&self.members, MEMBERS_MAX).join("\n")).unwrap_or_default();
+
+        // Other verdicts have the warnings in them, unless they were shortened.
+        let needs_warnings = self.health == Health::Explained || verdict.contains('…');
+        let warnings = budget.take_list("warning", &self.warnings, needs_warnings.into());
+
+        // A limit changes what the verdict means, so it comes before the advice unless there is a cause to act on.
+        let mut limits =
+            budget.take_list("not confirmed", &self.unconfirmed, if first.is_some() { 0 } else { 2 });
+        let (action, steps_shown) =
+            first.map(|cause| first_action(&cause.plan, &mut budget)).unwrap_or_default();
+        let title = first.map(|cause| budget.take_shortened(&format!("  {}", cause.cause.title), 2));
+        let evidence = budget.take_list("  for", &self.main_evidence(), 1);
+        limits += &budget.take_list("not confirmed", &self.unconfirmed, first.is_some().into());
+
+        let mut clues = String::new();
+        if is_open {
+            let errors: Vec<String> =
+                self.errors.iter().map(|(count, line)| format!("{count} × {line}")).collect();
+            clues += &budget.take_list("collect next", &self.missing[..self.missing.len().min(1)], 1);
+            clues.insert_str(0, &budget.take_list("errors", &errors, 2));
+            clues.insert_str(0, &budget.take_list("last fatal line", self.last_fatal.as_slice(), 1));
+        }
+        let findings = if self.has_fault() {
+            budget.take_list("impact", &self.impact, 1)
+        } else {
+            budget.take_list("confirmed", &self.confirmed, 3)
+        };
+
+        let rest = match first.map_or(0, |cause| cause.plan.next.len() - steps_shown) {
+            0 => "Add -v for all the evidence.\n".to_string(),
+            1 => "Add -v for one more step, and all the evidence.\n".to_string(),
+            steps => format!("Add -v for {steps} more steps, and all the evidence.\n"),
+        };
+        [
+            verdict,
+            title.unwrap_or_default(),
+            evidence,
+            members,
+            findings,
+            warnings,
+            limits,
+            clues,
+            action,
+            rest,
+        ]
+        .concat()
+    }
+
+    /// Returns the evidence for the first cause, if it is at least possible. The strongest comes first.
+    fn main_evidence(&self) -> Vec<String> {
+        let Some(cause) = self.with_confidence(Confidence::Possible).next() else {
+            return Vec::new();
+        };
+        let mut signs: Vec<_> = cause.evidence.pro.iter().collect();
+        signs.sort_by_key(|sign| -sign.weight);
+
+        // The verdict has only the causes that are named.
+        let name = if cause.is_named() { String::new() } else { format!("{cause}: ") };
+        signs.iter().map(|sign| format!("{name}{}", sign.text)).collect()
+    }
+}
+
+/// Formats whether the repair is safe, and its steps up to the first command. Returns the number of these steps, too.
+fn first_action(plan: &Plan, budget: &mut Budget) -> (String, usize) {
+    let heading = if plan.next.is_empty() { None } else { budget.take("next") };
+    let Some(mut text) = heading else { return Default::default() };
+    text.extend(plan.safety.iter().map(|safety| budget.take_shortened(&format!("  {safety}"), 3)));
+
+    // No step is skipped: a later one may rely on it.
+    let mut steps = String::new();
+    let mut count = 0;
+    for step in plan.next.iter().filter(|step| step.kind != StepKind::LastResort).take(2) {
+        let Some(lines) = budget.take(&format!("  {}", step.lines(step.kind))) else { break };
+        steps += &lines;
+        count += 1;
+        if step.command.is_some() {
+            break;
+        }
+    }
+
+    text.extend(plan.hints.iter().filter_map(|hint| budget.take(&format!("  {hint}"))));
+    (text + &steps, count)
+}
+
+/// Formats the members as the rows of a table, without the columns that are empty.
+pub fn member_table(members: &[Member], count_max: usize) -> Vec<String> {
+    let mut shown: Vec<&Member> = members.iter().collect();
+    if members.len() > count_max {
+        shown.sort_by_key(|member| {
+            (member.state == MemberState::Up && member.has_good_data != Some(false), !member.leads())
+        });
+        shown.truncate(count_max - 1);
+    }
+
+    let is_listed = members.iter().any(|member| member.id.is_some());
+    let rows: Vec<[String; 5]> = shown.iter().map(|member| cells(member, is_listed)).collect();
+    let mut lines = vec![String::new(); rows.len() + 1];
+    for (column, heading) in ["MEMBER", "ADDRESS", "ROLE", "STATE", "DATA"].into_iter().enumerate() {
+        let cells = || rows.iter().map(|row| row[column].as_str());
+        let Some(widest) = cells().map(|cell| cell.chars().count()).max().filter(|width| *width > 0) else {
+            continue;
+        };
+        let width = widest.max(heading.len());
+        for (line, cell) in lines.iter_mut().zip([heading].into_iter().chain(cells())) {
+            let _ = write!(line, "  {cell:width$}");
+        }
+    }
+
+    lines
+        .extend((shown.len() < members.len()).then(|| format!("  and {} more", members.len() - shown.len())));
+    lines.iter().map(|line| line.trim_end().to_string()).filter(|line| !line.is_empty()).collect()
+}
+
+fn cells(member: &Member, is_listed: bool) -> [String; 5] {
+    let address = member.url.as_deref().map(authority).filter(|it| *it != member.name);
+    let role = match member.role {
+        _ if is_listed && member.id.is_none() => "no member".to_string(),
+        _ if member.is_learner => "learner".to_string(),
+        role => role.map(|role| role.to_string()).unwrap_or_default(),
+    };
+    let data = match (member.digest, member.has_good_data) {
+        (None, _) => String::new(),
+        (Some(_), Some(true)) => "good".to_string(),
+        (Some(_), Some(false)) => "DIFFERS".to_string(),
+        (Some(digest), None) => digest.hash.map_or("differs".into(), |hash| format!("hash {hash}")),
+    };
+    [clipped(&member.name), clipped(address.unwrap_or_default()), role, member.state.to_string(), data]
+}
+
+/// Leaves out the middle of a long name: names of one cluster differ at their start or at their end.
+fn clipped(name: &str) -> String {
+    let letters: Vec<char> = name.chars().collect();
+    if letters.len() <= NAME_WIDTH_MAX {
+        return name.to_string();
+    }
+    let head = &letters[..NAME_WIDTH_MAX / 2];
+    let tail = &letters[letters.len() + 1 - NAME_WIDTH_MAX / 2..];
+    head.iter().chain(&['…']).chain(tail).collect()
+}

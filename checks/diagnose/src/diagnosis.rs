@@ -137,7 +137,9 @@ impl Diagnosis {
         // The repair of one system can destroy the data of another.
         let is_supported = facts.input.origin == Origin::Supported;
         if !is_supported {
-            causes.iter_mut().for_each(|cause| cause.plan = Plan::default());
+            for cause in &mut causes {
+                cause.plan = Plan::default();
+            }
         }
 
         let fatal =

@@ -82,8 +82,8 @@ fn of_cluster(leader: Data, followers: &[Option<Data>]) -> Diagnosis {
 }
 
 /// Writes a log with this name.
-fn log(test: &str, name: &str, text: &str) -> String {
-    let path = fresh(test).join(name);
+fn log(dir: &str, name: &str, text: &str) -> String {
+    let path = fresh(dir).join(name);
     fs::write(&path, text).unwrap();
     path.display().to_string()
 }
@@ -196,7 +196,7 @@ fn the_cost_of_the_hashes_is_announced_first_and_can_be_avoided() {
     assert!(warnings.borrow().contains(&(true, false)) && leader.has_seen("hashkv"));
 }
 
-const WIPED: &str = "panic: tocommit(500) is out of range [lastIndex(0)]\n";
+const WIPED: &str = "2026-01-10 10:00:00.0 C | etcdserver: tocommit(500) is out of range [lastIndex(0)]\n";
 
 #[test]
 fn data_is_discarded_only_if_the_running_cluster_can_spare_it() {

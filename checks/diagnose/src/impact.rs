@@ -28,6 +28,7 @@ const DRIFT: f64 = 0.1;
 
 /// Everything unusual that was observed.
 #[derive(Debug, Default)]
+#[expect(clippy::struct_field_names, reason = "the fields have the names of the report's sections")]
 pub struct Impact {
     /// Observations with an impact on users or operators.
     pub impact: Vec<String>,

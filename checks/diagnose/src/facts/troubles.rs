@@ -155,7 +155,7 @@ pub fn restart_loops(facts: &Facts) -> Vec<RestartLoop<'_>> {
 fn latest_loop<'a>(facts: &Facts, log: &'a Log, kind: Transition) -> Option<RestartLoop<'a>> {
     let times: Vec<u64> = log.moments_of(kind).map(|moment| moment.at_us).collect();
     let series = times.chunk_by(|before, next| next.abs_diff(*before) <= LOOP_GAP_US);
-    let times = series.filter(|times| times.len() >= LOOP_RUNS).last()?;
+    let times = series.rev().find(|times| times.len() >= LOOP_RUNS)?;
 
     let span = Span::around(times.iter().copied())?;
     let longest_us = times.windows(2).map(|pair| pair[1].abs_diff(pair[0])).max()?;

@@ -83,7 +83,7 @@ fn is_supported(entry: &Entry) -> bool {
         Some(Writer::Other) | None => false,
     };
 
-    let programs = entry.program.iter().flat_map(|path| path.rsplit('/').next());
+    let programs = entry.program.iter().filter_map(|path| path.rsplit('/').next());
     let mut texts = programs.chain(entry.tag.as_deref()).chain([entry.text.as_str()]);
     has_its_words || entry.mentions.contains(&System::Raftlab) || texts.any(names_supported_system)
 }

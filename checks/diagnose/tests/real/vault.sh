@@ -55,7 +55,9 @@ get() { api "$1" "/v1/kv/$2" | jq -r .data.value; }
 # A standby forwards every read, so the repaired server must lead. It does once it is the only one that can take over.
 compare_data() {
     local repaired=${AFFECTED[0]} n
-    for n in "${MEMBERS[@]}"; do [[ $n == "$repaired" || $n == "$LEADER" ]] || stop "$n"; done
+    if [[ $repaired != "$LEADER" ]]; then
+        for n in "${MEMBERS[@]}"; do [[ $n == "$repaired" || $n == "$LEADER" ]] || stop "$n"; done
+    fi
     wait_for takes_over "$repaired"
     wait_for quietly get "$repaired" a
     has_data "$repaired"

@@ -60,6 +60,8 @@ pub struct Options {
     pub attempt_timeout: Duration,
     /// Sends commands in a session, which is opened before the first one.
     pub in_session: bool,
+    /// Goes to the address that a server names for the leader. Without this, it tries only the given servers.
+    pub follows_redirects: bool,
     /// Seed of the random delays between retries.
     pub seed: u64,
     /// Parser for the body of an error response. The default reads the error format of raftlab servers.
@@ -95,6 +97,7 @@ impl Default for Options {
             timeout: Duration::from_secs(5),
             attempt_timeout: Duration::from_secs(1),
             in_session: true,
+            follows_redirects: true,
             seed: 0,
             read_error: connection::read_error,
             on_failure: None,

@@ -125,7 +125,14 @@ impl Context<'_> {
         let (attempt_timeout, seed) = (timeout.min(ATTEMPT_MAX), RandomState::new().hash_one(()));
         Client::new(
             &self.endpoints,
-            Options { timeout, attempt_timeout, in_session, seed, ..Options::default() },
+            Options {
+                timeout,
+                attempt_timeout,
+                in_session,
+                follows_redirects: !self.flags.no_redirect,
+                seed,
+                ..Options::default()
+            },
         )
     }
 

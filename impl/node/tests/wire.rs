@@ -337,25 +337,25 @@ fn datagram_format_is_stable() {
         .map(|chunk| chunk.iter().fold(String::new(), |text, byte| format!("{text}{byte:02x}")))
         .collect();
     let golden = [
-        "7261667405000000",
+        "7261667406000000",
         "edfe000000000000",
         "0000000000000000",
         "0100000000000000",
         "0200000000000000",
         "4d0605ffffffff0f",
         "03044d0946080604",
+        "0109ffffffffffff",
+        "ffffff0104ffffff",
+        "ffffffffffff01ff",
         "ffffffffffffffff",
-        "ff0104ffffffffff",
-        "ffffffff01ffffff",
-        "ffffffffffff0101",
-        "ffffffffffffffff",
-        "ff01ffffffffffff",
-        "ffffff0101020707",
-        "ffffffffffffffff",
-        "ff01ffffffffffff",
-        "ffffff01df7a763f",
-        "33ee01b8e112b8dc",
-        "6945d9ce",
+        "0101ffffffffffff",
+        "ffffff01ffffffff",
+        "ffffffffff010102",
+        "0707ffffffffffff",
+        "ffffff01ffffffff",
+        "ffffffffff01bce8",
+        "b06a1350efa187a3",
+        "03f0b75da883",
     ];
     assert_eq!(lines, golden, "{lines:#?}");
 }

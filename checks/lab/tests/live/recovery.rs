@@ -59,6 +59,8 @@ impl Cluster {
 
     fn add(&self, shell: &mut Shell, number: usize) {
         self.start(shell, &[number]);
+        // A leader changes the membership only after its first commit, which a read waits for.
+        shell.run(&self.client("get ready"));
         shell.run(
             &self
                 .client(&format!("member add n{number} --peer 127.0.0.1:{}", self.machines[number - 1].peer)),

@@ -79,7 +79,9 @@ impl Client {
             Reason::ErrorResponse { code: Code::Busy, .. } => NextServer::Overloaded,
             Reason::ErrorResponse { code: Code::Replaced, .. } => NextServer::Same,
             reason if reason.is_final() => NextServer::Same,
-            Reason::ErrorResponse { code: Code::NotLeader, leader: Some(leader), .. } => {
+            Reason::ErrorResponse { code: Code::NotLeader, leader: Some(leader), .. }
+                if self.options.follows_redirects =>
+            {
                 // A slow lookup must leave time to try the known servers.
                 let timeout = deadline.saturating_duration_since(Instant::now()) / 2;
                 resolve(leader, timeout).await.map_or(NextServer::Following, |leader| self.leader(leader))

@@ -37,6 +37,9 @@ pub struct Common {
     /// For writes: use no session, so that a write is not retried if it may have taken effect
     #[arg(long, global = true)]
     pub no_session: bool,
+    /// Look for the leader only among the endpoints, not at the address that it advertises, such as that of a proxy
+    #[arg(long, global = true)]
+    pub no_redirect: bool,
     /// Output format
     #[arg(short, long, global = true, value_enum, default_value_t, value_name = "HOW")]
     pub write_out: WriteOut,

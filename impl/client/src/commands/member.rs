@@ -86,9 +86,12 @@ impl Context<'_> {
             }
         };
         let endpoints: Vec<String> = self.endpoints.iter().map(ToString::to_string).collect();
-        let retry = ShellCommand::new("raftlab client member promote")
+        let mut retry = ShellCommand::new("raftlab client member promote")
             .word(server)
             .flag("--endpoints", endpoints.join(","));
+        if self.flags.no_redirect {
+            retry = retry.word("--no-redirect");
+        }
         Err(try_again(format!("{server} {problem}. Try again with `{retry}`")))
     }
 

@@ -7,10 +7,10 @@ use std::path::{self, Path, PathBuf};
 
 use raftlab_core::LogId;
 use raftlab_node::backup::{self, Salvaged};
-use raftlab_node::disk::{Directory, create_durably, replace_file, sync_parent};
+use raftlab_node::disk::{Directory, Disk, create_durably, replace_file, sync_parent};
 use raftlab_node::kv::{RestoreError, Store};
 use raftlab_node::peers::Address;
-use raftlab_node::wal::{Identity, is_new};
+use raftlab_node::wal::{Identity, segment_number};
 use raftlab_node::wire::cluster_id;
 use raftlab_units::Failure;
 use raftlab_units::shell::ShellCommand;
@@ -154,8 +154,8 @@ fn read(path: &Path, consequence: &str) -> Result<(Store, [u8; 4]), Failure> {
 fn check_outside_log(file: &Path) -> Result<(), Failure> {
     let absolute = path::absolute(file).map_err(|error| Failure::at(file, &error))?;
     let Some(dir) = absolute.parent() else { return Ok(()) };
-    let has_log = Directory::open_unlocked(dir).and_then(|disk| is_new(&disk)).is_ok_and(|is_new| !is_new);
-    if has_log {
+    let names = Directory::open_unlocked(dir).and_then(|disk| disk.names()).unwrap_or_default();
+    if names.iter().any(|name| segment_number(name).is_some()) {
         return Err(Failure::usage(format!(
             "{} contains the log of a server: save the snapshot somewhere else",
             dir.display()

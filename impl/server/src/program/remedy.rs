@@ -208,6 +208,8 @@ impl Remedies {
         } else {
             if self.is_behind_proxy() {
                 place = "\nThe client cannot pass a proxy, so run steps 1 and 3 on the leader's machine.\n";
+                remove = remove.word("--no-redirect");
+                add = add.word("--no-redirect");
             }
             remove = remove.flag("--endpoints", endpoints.join(","));
             add = add.flag("--endpoints", endpoints.join(","));

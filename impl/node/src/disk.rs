@@ -15,7 +15,7 @@ mod profile;
 use std::io;
 
 #[cfg(unix)]
-pub use directory::{Directory, LOCK, PROFILE, create_durably, replace_file, sync_parent};
+pub use directory::{Directory, LOCK, LOST_AND_FOUND, PROFILE, create_durably, replace_file, sync_parent};
 pub use memory::{Fault, MemoryDisk};
 #[cfg(unix)]
 pub use profile::SharedDiskFault;

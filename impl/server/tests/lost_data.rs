@@ -3,6 +3,10 @@
 use std::fs;
 use std::path::Path;
 
+use raftlab_core::{Index, NodeId, Payload, Write};
+use raftlab_node::disk::Directory;
+use raftlab_node::kv::{Command, FoundingId};
+use raftlab_node::wal::{self, Identity, Wal};
 use serde_json::json;
 
 use crate::support::{Cluster, free_tcp, free_udp, wait_for};
@@ -102,4 +106,37 @@ fn a_server_that_has_not_joined_may_start_anew() {
         &json!({"op": "add-learner", "server": "n4", "peer": cluster.peers[3]}).to_string(),
     );
     cluster.request("/v1/members", r#"{"op":"promote","server":"n4"}"#);
+}
+
+#[test]
+fn a_log_of_a_cluster_that_ended_during_its_founding_does_not_join_a_new_one() {
+    let mut cluster = Cluster::stopped("leftover", &[]);
+    cluster.start_one(0);
+    cluster.start_one(1);
+    put(&cluster, "new");
+    cluster.kill(0);
+    cluster.kill(1);
+
+    // The entries of n3 have the same indexes and terms as those of n1, but another founding id.
+    let log_of_n1 = Directory::open(cluster.data_dir(0).join("log")).unwrap();
+    let inspected = wal::inspect(&log_of_n1, &mut |_| {}).unwrap().unwrap();
+    drop(log_of_n1);
+    let mut entries = inspected.durable.log.entries().to_vec();
+    let first_command =
+        entries.iter_mut().find(|entry| matches!(entry.payload, Payload::Command(_))).unwrap();
+    first_command.payload = Payload::Command(Command::Found(FoundingId(7)).encode());
+    let vote = Write::Vote { term: inspected.durable.log.last().term, voted_for: None };
+
+    let log_of_n3 = Directory::open(cluster.data_dir(2).join("log")).unwrap();
+    let identity = Identity { server: NodeId(3), ..inspected.identity };
+    let mut wal = Wal::open(log_of_n3, identity, wal::SEGMENT_BYTES).unwrap().wal;
+    wal.write(&[vote, Write::Log { after: Index(0), entries }]).unwrap();
+    drop(wal);
+
+    for at in 0..3 {
+        cluster.start_one(at);
+    }
+    assert_eq!(cluster.wait_for_end(2), LOST_DATA, "{}", cluster.log(2));
+    assert!(cluster.log(2).contains("left over from an earlier cluster"), "{}", cluster.log(2));
+    assert_eq!(cluster.request("/v1/kv", r#"{"op":"get","key":"x"}"#)["value"], "new");
 }

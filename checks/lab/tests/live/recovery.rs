@@ -341,6 +341,7 @@ fn a_restored_server_starts_with_the_backup_or_not_at_all() {
         "raftlab client snapshot restore backup --name n1 --initial-cluster n1=127.0.0.1:{peer}@127.0.0.1:{http}"
     );
     let start = shell.run(&format!("{restore} --data-dir restored -- {TIMEOUTS}"));
+    shell.run("mkdir -p wal-2/lost+found");
     let start_with_wal_dir =
         shell.run(&format!("{restore} --data-dir restored-2 --wal-dir wal-2 -- {TIMEOUTS}"));
     let (start, start_with_wal_dir) = (start.trim(), start_with_wal_dir.trim());

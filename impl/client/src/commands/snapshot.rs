@@ -7,7 +7,7 @@ use std::path::{self, Path, PathBuf};
 
 use raftlab_core::LogId;
 use raftlab_node::backup::{self, Salvaged};
-use raftlab_node::disk::{Directory, Disk, create_durably, replace_file, sync_parent};
+use raftlab_node::disk::{Directory, Disk, LOST_AND_FOUND, create_durably, replace_file, sync_parent};
 use raftlab_node::kv::{RestoreError, Store};
 use raftlab_node::peers::Address;
 use raftlab_node::wal::{Identity, segment_number};
@@ -186,7 +186,7 @@ fn check_server_flags(words: &[String]) -> Result<(), Failure> {
 /// Refuses a directory that has any content, apart from what a new file system has.
 fn check_empty(flag: &str, dir: &Path) -> Result<(), Failure> {
     let is_content =
-        |entry: &io::Result<DirEntry>| !entry.as_ref().is_ok_and(|entry| entry.file_name() == "lost+found");
+        |entry: &io::Result<DirEntry>| !entry.as_ref().is_ok_and(|entry| entry.file_name() == LOST_AND_FOUND);
     match fs::read_dir(dir).map(|mut entries| entries.find(is_content)) {
         Ok(Some(_)) => Err(Failure::usage(format!(
             "{flag} {} is not empty: choose a new directory, or move this one away",

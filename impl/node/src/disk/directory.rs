@@ -12,6 +12,9 @@ use super::{Disk, SharedDiskFault};
 /// Name of the lock file, which does not belong to the log.
 pub const LOCK: &str = "lock";
 
+/// Name of the directory that a new ext4 file system has at its root. It does not count as content.
+pub const LOST_AND_FOUND: &str = "lost+found";
+
 /// Name of the file that stores the injected disk faults ([`SharedDiskFault`]). It does not
 /// belong to the log.
 pub const PROFILE: &str = "disk-profile.json";
@@ -176,7 +179,8 @@ impl Disk for Directory {
     fn names(&self) -> io::Result<Vec<String>> {
         let entries = fs::read_dir(&self.path)?.collect::<io::Result<Vec<_>>>()?;
         let names = entries.iter().map(|entry| entry.file_name().to_string_lossy().into_owned());
-        let mut names: Vec<String> = names.filter(|name| name != LOCK && name != PROFILE).collect();
+        let mut names: Vec<String> =
+            names.filter(|name| ![LOCK, PROFILE, LOST_AND_FOUND].contains(&name.as_str())).collect();
         names.sort_unstable();
         Ok(names)
     }

@@ -19,11 +19,13 @@ struct Cluster {
     dir: &'static str,
     /// True if the logs are in directories of their own.
     has_wal_dirs: bool,
+    /// Further flags of every server.
+    flags: &'static str,
 }
 
 impl Cluster {
     fn of(count: usize) -> Cluster {
-        Cluster { machines: machines(count), initial: count, dir: "data", has_wal_dirs: false }
+        Cluster { machines: machines(count), initial: count, dir: "data", has_wal_dirs: false, flags: "" }
     }
 
     /// Returns the command line of the server with this number, from 1.
@@ -31,12 +33,12 @@ impl Cluster {
         let Machine { peer, http } = self.machines[number - 1];
         let members = initial_cluster(&self.machines[..self.initial]);
         let state = if number > self.initial { "existing" } else { "new" };
-        let dir = self.dir;
+        let Cluster { dir, flags, .. } = self;
         let wal_dir =
             if self.has_wal_dirs { format!("--wal-dir wal-{dir}/n{number}") } else { String::new() };
         format!(
             "raftlab-server --name n{number} --data-dir {dir}/n{number} {wal_dir} --listen-peer 127.0.0.1:{peer} \
-             --listen-http=127.0.0.1:{http} --initial-cluster {members} --initial-cluster-state {state} {TIMEOUTS}"
+             --listen-http=127.0.0.1:{http} --initial-cluster {members} --initial-cluster-state {state} {TIMEOUTS} {flags}"
         )
     }
 
@@ -217,32 +219,33 @@ fn a_wiped_founder_is_stopped_by_the_servers_that_joined_later() {
 }
 
 #[test]
-fn a_server_that_was_removed_while_it_was_down_advises_no_recovery() {
+fn a_removed_server_that_boots_again_advises_no_recovery() {
     let mut shell = Shell::new("removed");
     let cluster = Cluster::of(3);
     cluster.start(&mut shell, &[1, 2, 3]);
     cluster.fill("old", &[1, 2, 3]);
-    shell.kill("data-n3");
+    cluster.make_leader(&shell, 1);
     shell.run(&cluster.client("member remove n3"));
+    wait_for("n3 to learn of its removal", || shell.log("data-n3").contains("removed").then_some(()));
+    shell.kill("data-n3");
     cluster.fill("acknowledged", &[1, 2]);
 
-    // Once a member is gone, too, the removed server still hears the other, and so a majority of what it takes for voters.
+    // After a restart, n3 no longer knows that its removal is committed.
     cluster.start(&mut shell, &[3]);
     wait_for("n3", || cluster.machines[2].status());
     shell.kill("data-n2");
-    shell.expect_log("data-n1", "no majority");
-    shell.run("sleep 1");
-    assert!(!shell.log("data-n3").contains("snapshot save"), "{}", shell.log("data-n3"));
+    let advice = shell.expect_log("data-n3", "no majority");
+    assert!(advice.contains("follow the steps in the log of n1"), "{advice}");
 }
 
 #[test]
 fn the_steps_work_behind_proxies_and_with_a_log_in_json() {
     let mut shell = Shell::new("proxies");
-    let cluster = Cluster::of(3);
+    let cluster = Cluster { flags: "--log-format json", ..Cluster::of(3) };
     let start = |shell: &mut Shell, number: usize| {
         // Nothing listens there, which is as useless to the client as a proxy that demands TLS.
         let proxy = cluster.machines[number - 1].http + 30_000;
-        let flags = format!("--advertise-http 127.0.0.1:{proxy} --log-format json");
+        let flags = format!("--advertise-http 127.0.0.1:{proxy}");
         shell.start(&cluster.job(number), &format!("{} {flags}", cluster.command(number)));
     };
     for number in 1..=3 {
@@ -307,7 +310,7 @@ fn machines_of_an_earlier_cluster_do_not_disturb_a_new_one() {
     shell.kill_all();
 
     // The new cluster has the same flags and the same key. One old machine runs before its first start.
-    let new = Cluster { machines: old.machines[..3].to_vec(), initial: 3, dir: "new", has_wal_dirs: false };
+    let new = Cluster { machines: old.machines[..3].to_vec(), initial: 3, dir: "new", ..old };
     old.start(&mut shell, &[5]);
     wait_for("the old n5", || old.machines[4].status());
     new.start(&mut shell, &[1, 2]);
@@ -408,7 +411,8 @@ fn a_restored_cluster_gives_out_no_session_id_of_an_earlier_one() {
 #[test]
 fn a_whole_cluster_moves_to_other_addresses() {
     let mut shell = Shell::new("move");
-    let before = Cluster { initial: 3, ..Cluster::of(5) };
+    // With snapshots, a server knows the old addresses from its start on.
+    let before = Cluster { initial: 3, flags: "--snapshot-count 10", ..Cluster::of(5) };
     before.start(&mut shell, &[1, 2, 3]);
     before.add(&mut shell, 4);
     before.add(&mut shell, 5);

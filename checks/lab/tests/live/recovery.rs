@@ -226,16 +226,16 @@ fn a_removed_server_that_boots_again_advises_no_recovery() {
     cluster.fill("old", &[1, 2, 3]);
     cluster.make_leader(&shell, 1);
     shell.run(&cluster.client("member remove n3"));
-    wait_for("n3 to learn of its removal", || shell.log("data-n3").contains("removed").then_some(()));
+    wait_for("n3 to learn of its removal", || shell.dir.join("data/n3/removed").exists().then_some(()));
     shell.kill("data-n3");
     cluster.fill("acknowledged", &[1, 2]);
 
-    // After a restart, n3 no longer knows that its removal is committed.
+    // Nobody is left to tell n3 again. A member would log the steps after five election timeouts.
+    shell.kill_all();
     cluster.start(&mut shell, &[3]);
-    wait_for("n3", || cluster.machines[2].status());
-    shell.kill("data-n2");
-    let advice = shell.expect_log("data-n3", "no majority");
-    assert!(advice.contains("follow the steps in the log of n1"), "{advice}");
+    let uptime_ms = || cluster.machines[2].status()?["uptime_ms"].as_u64();
+    wait_for("ten election timeouts", || uptime_ms().filter(|uptime_ms| *uptime_ms > 3000));
+    assert!(!shell.log("data-n3").contains("no majority"), "{}", shell.log("data-n3"));
 }
 
 #[test]

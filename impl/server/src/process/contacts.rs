@@ -21,8 +21,6 @@ struct Contact {
     greeting: Option<(u64, LogId)>,
     /// Time of the last challenge, and the incarnation that it was for.
     challenge: Option<(u64, u64)>,
-    /// Time at which the server was last answered although it is no member.
-    answered_at: Option<u64>,
     /// Time at which a stranger of this name was last logged.
     reported_at: Option<u64>,
 }
@@ -61,21 +59,11 @@ impl Contacts {
     /// Returns whether to log a stranger of this name now, and notes it if so.
     pub fn may_report(&self, server: NodeId, now: u64) -> bool {
         let mut contacts = self.0.lock();
-        take_turn(&mut contacts.entry(server).or_default().reported_at, REPORT_INTERVAL_US, now)
+        let reported_at = &mut contacts.entry(server).or_default().reported_at;
+        let is_due = reported_at.is_none_or(|at| at + REPORT_INTERVAL_US <= now);
+        if is_due {
+            *reported_at = Some(now);
+        }
+        is_due
     }
-
-    /// Returns whether to answer a server that is no member, at most once per `interval`, and notes it if so.
-    pub fn may_answer(&self, server: NodeId, interval: u64, now: u64) -> bool {
-        let mut contacts = self.0.lock();
-        take_turn(&mut contacts.entry(server).or_default().answered_at, interval, now)
-    }
-}
-
-/// Returns whether `interval` has passed since `last`, and sets `last` to `now` if so.
-fn take_turn(last: &mut Option<u64>, interval: u64, now: u64) -> bool {
-    let is_due = last.is_none_or(|at| at + interval <= now);
-    if is_due {
-        *last = Some(now);
-    }
-    is_due
 }

@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex, RwLock};
-use raftlab_core::{LogId, Message, NodeId, Span, Standing, Time};
+use raftlab_core::{LogId, Message, NodeId, Span, Time};
 use raftlab_node::chaos::Delivery;
 use raftlab_node::peers::{Address, AddressBook, HostPort, Peers};
 use raftlab_node::queue::Queue;
@@ -327,7 +327,6 @@ impl Port {
             Ok(true) => {
                 if let Some(announcement) = &received.announcement {
                     self.contacts.note_greeting(from, announcement.last, now);
-                    self.answer_former_member(&received, now);
                 }
                 Some(Input::Message(from, received.message?))
             }
@@ -336,17 +335,6 @@ impl Port {
                 None
             }
             Err(proof) => Some(Input::Amnesia(proof)),
-        }
-    }
-
-    /// Answers the greeting of a server that does not know that it was removed. It would otherwise take the members for
-    /// lost, and advise a recovery from its outdated log.
-    fn answer_former_member(&self, received: &Received, now: u64) {
-        let status = self.shared.status();
-        let is_member = |server| status.membership.standing(server) != Standing::NonMember;
-        let is_former = is_member(status.server) && !is_member(received.from);
-        if is_former && self.contacts.may_answer(received.from, status.timing.election().0 / 2, now) {
-            self.greet(received.from);
         }
     }
 

@@ -10,6 +10,7 @@ use std::net::SocketAddr;
 use std::path::{self, Path, PathBuf};
 
 use raftlab_core::NodeId;
+use raftlab_node::disk::replace_file;
 use raftlab_node::peers::{Address, AddressBook, Peers};
 use raftlab_units::Failure;
 use raftlab_units::shell::ShellCommand;
@@ -22,6 +23,9 @@ const ADDRESSES_FILE: &str = "addresses.json";
 
 /// Name of the file in the data directory that has the steps of a recovery, if the log is JSON.
 const RECOVERY_FILE: &str = "recovery.txt";
+
+/// Name of the empty file in the data directory of a server that was removed. Its log may lack that entry.
+const REMOVED_FILE: &str = "removed";
 
 /// Difference between the name of a lost server and that of its replacement: n2 becomes n102. The lost server cannot know
 /// which names are free, and two lost servers must not choose the same one.
@@ -104,6 +108,16 @@ impl Remedies {
         let saved = SavedAddresses { listed: self.listed.clone(), latest: self.latest_addresses(book) };
         let json = serde_json::to_string(&saved).unwrap_or_default();
         let _ = fs::write(self.data_dir.join(ADDRESSES_FILE), json);
+    }
+
+    /// Notes for later starts that this server was removed from its cluster.
+    pub fn save_removal(&self) {
+        let _ = replace_file(&self.data_dir.join(REMOVED_FILE), "");
+    }
+
+    /// Returns whether an earlier start has learned that this server was removed.
+    pub fn was_removed(&self) -> bool {
+        self.data_dir.join(REMOVED_FILE).exists()
     }
 
     /// Returns the address at which each server was last known to be, in this start or an earlier one.

@@ -20,9 +20,13 @@ const SILENCE_TIMEOUTS: u64 = 2;
 /// Number of election timeouts for which the majority must then stay silent, before the recovery is logged.
 const PATIENCE_TIMEOUTS: u64 = 3;
 
-/// Starts the thread. It ends with the server.
+/// Starts the thread. It ends with the server, or with its removal: a recovery from an outdated log would lose data.
 pub fn spawn(server: Handle, remedies: Remedies, log_format: LogFormat) {
-    thread::spawn(move || watch(&server, &remedies, log_format));
+    if remedies.was_removed() {
+        warn!("this server was removed from its cluster, and can be stopped");
+    } else {
+        thread::spawn(move || watch(&server, &remedies, log_format));
+    }
 }
 
 fn watch(server: &Handle, remedies: &Remedies, log_format: LogFormat) {
@@ -33,6 +37,11 @@ fn watch(server: &Handle, remedies: &Remedies, log_format: LogFormat) {
     let mut reported = None;
 
     while !server.shared().is_stopping() {
+        if server.status().is_removed {
+            remedies.save_removal();
+            return;
+        }
+
         let addresses = server.address_book();
         if addresses != saved {
             remedies.save_addresses(&addresses);
@@ -62,9 +71,7 @@ fn watch(server: &Handle, remedies: &Remedies, log_format: LogFormat) {
 /// Returns the state of the cluster if it has run, and this server hears too few of its voters now.
 fn lost_majority(server: &Handle) -> Option<LostMajority> {
     let status = server.status();
-    if server.founding_id().is_none() || status.is_removed {
-        return None;
-    }
+    server.founding_id()?;
 
     let mut heard = server.greeted_by(Span(status.timing.election().0 * SILENCE_TIMEOUTS));
     let own_last = LogId::new(status.last_term, status.last);

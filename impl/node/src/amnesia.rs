@@ -31,7 +31,9 @@
 //! all of these may accuse it.
 //!
 //! Any other server that remembers it may be left over from an earlier cluster, or may have joined this one. So the new
-//! server [waits a little](AmnesiaGuard::is_waiting_for_leader) for that cluster's leader, before it starts an election.
+//! server [waits](AmnesiaGuard::is_waiting_for_leader) for that cluster's leader, before it starts an election. A founding
+//! id shows which initial members its cluster had. If they differ from the new server's own, it waits only a little.
+//! Otherwise it waits for as long as it hears that cluster.
 //!
 //! # What cannot be detected
 //!
@@ -40,7 +42,7 @@
 //! after an acknowledged write is gone:
 //!
 //! - The cluster has one server, or all servers lose their directories together.
-//! - A majority of the initial members returns empty, and hears neither from a leader nor from another initial member.
+//! - A majority of the initial members returns empty, and hears from no other server of its cluster.
 //!   That cannot be told from the start of a new cluster, and so it is one. It never touches the data of the survivors.
 //! - The reachable peers have never heard from the server: they were down or cut off since its first start, or since
 //!   they joined.
@@ -52,7 +54,7 @@
 //! Copies of all directories fit together only if all servers were stopped while the copies were made. In every other
 //! case, a cluster that has lost its majority continues as a new one, from a [`backup`](crate::backup).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use raftlab_core::{Body, NodeId, Span, Time, Timing};
 use serde::{Deserialize, Serialize};
@@ -64,6 +66,9 @@ use crate::wire::Received;
 
 /// Number of election timeouts for which a new server waits for the leader of a cluster that remembers it.
 const LEADER_WAIT_TIMEOUTS: u64 = 5;
+
+/// Bits of a founding id that are a hash of its cluster's initial members. The others are random.
+const INITIAL_MEMBERS_BITS: u64 = 0xFFF << 52;
 
 /// Id of one synced write to a server's log. The default stands for no write.
 ///
@@ -144,8 +149,10 @@ pub struct AmnesiaGuard {
     members: Vec<NodeId>,
     /// Servers that this one believes while it has no founding id: those that `--initial-cluster` lists, and leaders.
     trusted: Vec<NodeId>,
-    /// Time at which this server, without a founding id, first heard of a write that its log lacks.
-    remembered_since: Option<Time>,
+    /// Hash of this server and the listed ones, in [`INITIAL_MEMBERS_BITS`].
+    initial_members_hash: u64,
+    /// Time until which this server waits for the leader of a cluster that remembers it.
+    waits_until: Option<Time>,
     contacts: BTreeMap<NodeId, Contact>,
 }
 
@@ -242,8 +249,13 @@ impl AmnesiaGuard {
             wal.write_with(&[], &KnownWrites { own: vec![first], ..KnownWrites::default() })?;
         }
 
+        let server = wal.identity().server;
+        let initial_members: BTreeSet<NodeId> = listed.iter().copied().chain([server]).collect();
+        let names: Vec<String> = initial_members.iter().map(NodeId::to_string).collect();
+        let hash = u64::from(crc32c::crc32c(names.join(",").as_bytes())) << 32;
+
         Ok(AmnesiaGuard {
-            server: wal.identity().server,
+            server,
             incarnation,
             timing,
             known: wal.known_writes().clone(),
@@ -251,7 +263,8 @@ impl AmnesiaGuard {
             save_at: None,
             members: Vec::new(),
             trusted: listed,
-            remembered_since: None,
+            initial_members_hash: hash & INITIAL_MEMBERS_BITS,
+            waits_until: None,
             contacts: BTreeMap::new(),
         })
     }
@@ -259,6 +272,11 @@ impl AmnesiaGuard {
     /// Returns the founding id of the cluster, if this server knows it.
     pub fn founding_id(&self) -> Option<FoundingId> {
         self.known.founding_id
+    }
+
+    /// Returns the founding id that this server should propose if it becomes the first leader.
+    pub fn new_founding_id(&self, random: u64) -> FoundingId {
+        FoundingId(self.initial_members_hash | random & !INITIAL_MEMBERS_BITS)
     }
 
     /// Notes the founding id of the cluster. Only the first one counts. A host calls this when its store has one.
@@ -281,7 +299,8 @@ impl AmnesiaGuard {
     /// every datagram, before all other checks: such a cluster addresses an earlier incarnation of this server.
     pub fn note_sender(&mut self, received: &Received, now: Time) {
         let claims = received.header.claims;
-        if self.known.founding_id.is_some() || claims.founding_id.is_none() {
+        let Some(theirs) = claims.founding_id else { return };
+        if self.known.founding_id.is_some() {
             return;
         }
 
@@ -290,16 +309,18 @@ impl AmnesiaGuard {
         if is_leader && !self.trusted.contains(&received.from) {
             self.trusted.push(received.from);
         }
-        if self.lacks(claims.of_receiver) {
-            self.remembered_since.get_or_insert(now);
+
+        let may_be_our_cluster = theirs.0 & INITIAL_MEMBERS_BITS == self.initial_members_hash;
+        if self.lacks(claims.of_receiver) && (may_be_our_cluster || self.waits_until.is_none()) {
+            let wait = Span(self.timing.election().0.saturating_mul(LEADER_WAIT_TIMEOUTS));
+            self.waits_until = Some(now.after(wait));
         }
     }
 
     /// Returns whether this server should start no election yet. It would found a new, empty cluster, while another one
-    /// remembers it and may be about to elect a leader.
+    /// remembers it, and may be its own.
     pub fn is_waiting_for_leader(&self, now: Time) -> bool {
-        let wait = Span(self.timing.election().0.saturating_mul(LEADER_WAIT_TIMEOUTS));
-        self.known.founding_id.is_none() && self.remembered_since.is_some_and(|since| now < since.after(wait))
+        self.known.founding_id.is_none() && self.waits_until.is_some_and(|until| now < until)
     }
 
     /// Returns the proof that this server has lost data, once a member has given one. The host must then save it

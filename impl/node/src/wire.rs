@@ -54,7 +54,7 @@ pub use self::key::{Key, KeyError};
 pub use self::pieces::{Pieces, split};
 pub use self::round_trip::{RoundTrip, Stamps};
 use crate::amnesia::Claims;
-use crate::peers::Address;
+use crate::peers::{Address, Peers};
 
 /// Version of the wire format.
 pub const VERSION: u8 = 6;
@@ -139,6 +139,9 @@ pub struct Announcement {
     pub address: Address,
     /// Last entry of its log. After a majority is lost, this shows which survivor has the latest data.
     pub last: LogId,
+    /// Addresses that other servers have announced to the sender. Two members that have both moved may know of each other
+    /// in no other way.
+    pub heard: Peers,
 }
 
 /// Reason why a datagram was dropped.

@@ -107,6 +107,17 @@ fn an_empty_server_waits_for_the_leader_of_a_cluster_that_remembers_it() {
 }
 
 #[test]
+fn an_empty_server_founds_no_cluster_while_it_hears_one_with_the_same_initial_members() {
+    let mut guard = guard(None);
+    let accusation = greeting(UNKNOWN, Some(guard.new_founding_id(u64::MAX)), LOST);
+    for now in [Time(100), Time(5000), Time(9000)] {
+        guard.note_sender(&accusation, now);
+    }
+    assert!(guard.is_waiting_for_leader(Time(13_999)));
+    assert!(!guard.is_waiting_for_leader(Time(14_000)));
+}
+
+#[test]
 fn a_server_of_a_cluster_that_was_never_founded_accuses_no_namesake() {
     let disk = MemoryDisk::default();
     let (mut wal, guard) = start(&disk, 10);
@@ -146,7 +157,7 @@ fn an_announcement_survives_the_wire() {
     let [sender, receiver] = [MEMBER, NodeId(1)].map(|server| Codec::new(7, server, 1, Key::new([0; 32])));
     let address =
         Address { peer: "raft-2:7001".parse().unwrap(), http: Some("10.0.0.2:9001".parse().unwrap()) };
-    let announcement = Announcement { address, last: LogId::ZERO };
+    let announcement = Announcement { address, last: LogId::ZERO, heard: "n3=raft-3:7001".parse().unwrap() };
 
     let datagram = sender.encode_announcement(NodeId(1), Header::default(), &announcement).unwrap();
     assert_eq!(receiver.decode(&datagram).unwrap().announcement, Some(announcement));

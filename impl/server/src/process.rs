@@ -231,7 +231,7 @@ impl Process {
             options.config.clone().with_limits(wire::limits(mtu)).expect("every MTU has valid limits");
         let store = snapshots::load(wal.disk(), durable.snapshot.as_deref())?;
         let settings = options.settings;
-        let founding_id = FoundingId(RandomState::new().hash_one(incarnation));
+        let founding_id = amnesia.new_founding_id(RandomState::new().hash_one(incarnation));
         let node = Node::recover(config, durable, store, settings, Time(0), observer)
             .with_founding_id(founding_id)
             .with_quota(quota);

@@ -90,10 +90,11 @@ fn run(flags: &Flags, arguments: &[OsString]) -> Result<(), Failure> {
     };
     let listener = TcpListener::bind(http_address)
         .map_err(io(&format!("cannot listen for clients on {http_address}")))?;
-    let options = flags.options()?;
+    let mut options = flags.options()?;
     let cluster = cluster_id(&options.token);
     let server = options.config.id();
     let remedies = Remedies::new(arguments, &options);
+    options.peers = remedies.listed_at_latest_addresses();
     let server_cell =
         stop_when_asked(server, flags.until_stdin_closes).map_err(io("cannot handle signals"))?;
     log_panics(server);

@@ -91,6 +91,11 @@ impl Cluster {
     }
 }
 
+fn wait_for_ten_election_timeouts(machine: Machine) {
+    let uptime_ms = || machine.status()?["uptime_ms"].as_u64();
+    wait_for("ten election timeouts", || uptime_ms().filter(|uptime_ms| *uptime_ms > 3000));
+}
+
 /// Follows the steps that a survivor logs after the majority is lost.
 fn recover_as_logged(shell: &mut Shell, survivor: &str) {
     shell.expect_log(survivor, "4. Start each server with the command");
@@ -130,6 +135,14 @@ fn a_lost_majority_is_recovered_from_the_survivor() {
     recover_as_logged(&mut shell, "data-n3");
     cluster.expect_data(&data);
     cluster.fill("after the recovery", &[1, 2, 3]);
+
+    // The old steps must not remove a member of the new cluster, and the old commands must not lead to a second recovery.
+    assert_eq!(shell.try_run(&commands_in(&refusal)[0]).status.code(), Some(65));
+    shell.kill_all();
+    cluster.start(&mut shell, &[1, 3]);
+    for log in [shell.expect_refusal("data-n1"), shell.expect_log("data-n3", "no majority")] {
+        assert!(log.contains("An earlier recovery") && commands_in(&log).is_empty(), "{log}");
+    }
 }
 
 #[test]
@@ -233,8 +246,7 @@ fn a_removed_server_that_boots_again_advises_no_recovery() {
     // Nobody is left to tell n3 again. A member would log the steps after five election timeouts.
     shell.kill_all();
     cluster.start(&mut shell, &[3]);
-    let uptime_ms = || cluster.machines[2].status()?["uptime_ms"].as_u64();
-    wait_for("ten election timeouts", || uptime_ms().filter(|uptime_ms| *uptime_ms > 3000));
+    wait_for_ten_election_timeouts(cluster.machines[2]);
     assert!(!shell.log("data-n3").contains("no majority"), "{}", shell.log("data-n3"));
 }
 
@@ -309,17 +321,22 @@ fn machines_of_an_earlier_cluster_do_not_disturb_a_new_one() {
     let old_id = old.machines[0].status().unwrap()["founding_id"].clone();
     shell.kill_all();
 
-    // The new cluster has the same flags and the same key. One old machine runs before its first start.
+    // The new cluster has the same flags and the same key. One old machine runs before its first start, which looks
+    // exactly like the start of two wiped servers beside a survivor.
     let new = Cluster { machines: old.machines[..3].to_vec(), initial: 3, dir: "new", ..old };
     old.start(&mut shell, &[5]);
     wait_for("the old n5", || old.machines[4].status());
     new.start(&mut shell, &[1, 2]);
+    shell.expect_log("new-n1", "If n5 is left over from an earlier cluster, stop it");
+    wait_for_ten_election_timeouts(new.machines[0]);
+    assert_eq!(new.machines[0].status().unwrap()["term"], 0);
+    shell.kill("old-n5");
     new.fill("new", &[1, 2]);
     assert_ne!(new.machines[0].status().unwrap()["founding_id"], old_id);
 
-    // Two more boot, with the names and addresses of members that have yet to start.
+    // Three boot, two of them with the names and addresses of members that have yet to start.
     shell.run(&new.client(&format!("member add n4 --learner --peer 127.0.0.1:{}", old.machines[3].peer)));
-    old.start(&mut shell, &[3, 4]);
+    old.start(&mut shell, &[3, 4, 5]);
     for stranger in ["n3", "n4", "n5"] {
         shell.expect_log("new-n1", &format!("ignoring {stranger}"));
     }
@@ -327,6 +344,21 @@ fn machines_of_an_earlier_cluster_do_not_disturb_a_new_one() {
     shell.kill("old-n3");
     new.start(&mut shell, &[3]);
     new.fill("still healthy", &[1, 2, 3]);
+}
+
+#[test]
+fn a_new_cluster_of_three_starts_beside_a_server_of_an_old_cluster_of_five() {
+    let mut shell = Shell::new("old-five");
+    let old = Cluster { dir: "old", ..Cluster::of(5) };
+    old.start(&mut shell, &[1, 2, 3, 4, 5]);
+    old.fill("old", &[1, 2, 3, 4, 5]);
+    shell.kill_all();
+
+    let new = Cluster { machines: old.machines[..3].to_vec(), initial: 3, dir: "new", ..old };
+    old.start(&mut shell, &[5]);
+    wait_for("the old n5", || old.machines[4].status());
+    new.start(&mut shell, &[1, 2, 3]);
+    new.fill("new", &[1, 2, 3]);
 }
 
 #[test]
@@ -424,11 +456,15 @@ fn a_whole_cluster_moves_to_other_addresses() {
     shell.kill_all();
 
     let after = Cluster { machines: machines(5), ..before };
-    after.start(&mut shell, &[1, 2, 3, 4, 5]);
+    // No flag tells n4 and n5 of each other. n5 starts elections first, so it must find n4 without the log's help.
+    for number in 1..=4 {
+        shell.start(&after.job(number), &format!("{} --election-timeout 1s", after.command(number)));
+    }
+    after.start(&mut shell, &[5]);
     after.expect_data(&data);
     after.fill("after", &[1, 2, 3, 4, 5]);
 
-    // No flag tells n4 and n5 of each other, and they are needed for a majority now.
+    // Both are needed for a majority now.
     shell.kill("data-n1");
     shell.kill("data-n2");
     after.make_leader(&shell, 4);
@@ -452,9 +488,13 @@ fn one_server_moves_and_its_old_machine_boots_again() {
 
     before.start(&mut shell, &[2]);
     shell.expect_refusal("data-n2");
-    let data = after.fill("n2 still counts", &[1, 2]);
+    after.fill("n2 still counts", &[1, 2]);
 
-    // The flags of n1 still have the old address of n2, but its steps must not.
+    // The flags of n1 still have the old address of n2, but neither a restart nor its steps must go back to it.
+    shell.kill("data-n1");
+    before.start(&mut shell, &[1]);
+    let data = after.fill("after a restart", &[1, 2]);
+    assert!(!shell.log("data-n1").contains("although --initial-cluster"));
     shell.kill_all();
     before.start(&mut shell, &[1]);
     recover_as_logged(&mut shell, "data-n1");

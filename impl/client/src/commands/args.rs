@@ -40,6 +40,9 @@ pub struct Common {
     /// Look for the leader only among the endpoints, not at the address that it advertises, such as that of a proxy
     #[arg(long, global = true)]
     pub no_redirect: bool,
+    /// For `member`: do nothing if an endpoint belongs to a cluster with another --initial-cluster-token
+    #[arg(long, global = true, value_name = "TOKEN")]
+    pub expect_token: Option<String>,
     /// Output format
     #[arg(short, long, global = true, value_enum, default_value_t, value_name = "HOW")]
     pub write_out: WriteOut,

@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use raftlab_node::api::{Member, MemberRequest, Members, Standing};
 use raftlab_node::peers::HostPort;
+use raftlab_node::wire::cluster_id;
 use raftlab_units::Failure;
 use raftlab_units::shell::ShellCommand;
 use serde_json::json;
@@ -18,6 +19,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 impl Context<'_> {
     /// Lists or changes the members.
     pub async fn member(&mut self, command: MemberCommand) -> Result<(), Failure> {
+        self.check_token().await?;
         let mut client = self.client()?;
         let members = match command {
             MemberCommand::List => self.members().await?,
@@ -34,6 +36,23 @@ impl Context<'_> {
         let rows: Vec<_> = members.members.iter().map(row).collect();
         self.print_rows(&members, "server, standing, peer address, client address", &rows)?;
         self.note(&format!("quorum: {}; tolerated failures: {}", members.quorum, members.tolerates));
+        Ok(())
+    }
+
+    /// Checks `--expect-token`. A restored cluster has the names and addresses of the old one, whose commands may still be
+    /// around.
+    async fn check_token(&self) -> Result<(), Failure> {
+        let Some(token) = &self.flags.expect_token else { return Ok(()) };
+        let expected = format!("{:032x}", cluster_id(token));
+        for endpoint in &self.endpoints {
+            let status = self.server(*endpoint).status().await;
+            if status.is_ok_and(|status| status.cluster != expected) {
+                return Err(Failure::data(format!(
+                    "{endpoint} belongs to a cluster whose token is not `{token}`, so nothing was changed. If the \
+                     cluster was restored, start the server with the command that its restore has printed"
+                )));
+            }
+        }
         Ok(())
     }
 

@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex, RwLock};
-use raftlab_core::{LogId, Message, NodeId, Span, Time};
+use raftlab_core::{LogId, Message, NodeId, Span, Standing, Time};
 use raftlab_node::chaos::Delivery;
 use raftlab_node::peers::{Address, AddressBook, HostPort, Peers};
 use raftlab_node::queue::Queue;
@@ -87,11 +87,19 @@ impl Port {
         }
     }
 
-    /// Changes the address book, and uses the addresses that it then prefers.
+    /// Changes the address book, uses the addresses that it then prefers, and greets each server whose address is new.
     pub fn update_addresses(self: &Arc<Port>, change: impl FnOnce(&mut AddressBook)) {
         let mut book = self.book.lock();
         change(&mut book);
-        self.learn(&book.current());
+        let moved = self.learn(&book.current());
+
+        // A greeting reads the book. A server with a host name is greeted when the name resolves.
+        drop(book);
+        for server in moved {
+            if self.has_route(server) {
+                self.greet(server);
+            }
+        }
     }
 
     /// Returns the addresses that this server and the others have announced.
@@ -99,9 +107,8 @@ impl Port {
         self.book.lock().announced.clone()
     }
 
-    /// Adds or replaces the addresses of other servers, and greets each server whose address is new. A server
-    /// with a host name is greeted when the name resolves.
-    fn learn(self: &Arc<Port>, peers: &Peers) {
+    /// Adds or replaces the addresses of other servers. Returns the servers whose address is new.
+    fn learn(self: &Arc<Port>, peers: &Peers) -> Vec<NodeId> {
         let mut known = self.known.write();
         let is_new = |server| known.get(server).map(|old| old.peer) != peers.get(server).map(|new| new.peer);
         let new: Vec<_> =
@@ -113,12 +120,7 @@ impl Port {
                 None => resolver::spawn(self, server, peer),
             }
         }
-        drop(known);
-        for server in new {
-            if self.has_route(server) {
-                self.greet(server);
-            }
-        }
+        new
     }
 
     /// Sends to the first address in `found` from now on, and greets `server` there. Changes nothing if one of them is
@@ -166,8 +168,11 @@ impl Port {
         header.receiver_incarnation = incarnation.unwrap_or(header.receiver_incarnation);
 
         let status = self.shared.status();
-        let announcement =
-            Announcement { address: self.address.clone(), last: LogId::new(status.last_term, status.last) };
+        let announcement = Announcement {
+            address: self.address.clone(),
+            last: LogId::new(status.last_term, status.last),
+            heard: self.announced(),
+        };
         if let Some(address) = address
             && let Some(datagram) = self.codec.encode_announcement(to, header, &announcement)
         {
@@ -327,6 +332,7 @@ impl Port {
             Ok(true) => {
                 if let Some(announcement) = &received.announcement {
                     self.contacts.note_greeting(from, announcement.last, now);
+                    self.note_passed_on(&announcement.heard);
                 }
                 Some(Input::Message(from, received.message?))
             }
@@ -400,6 +406,15 @@ impl Port {
         });
     }
 
+    /// Uses the addresses that a peer has heard of for the members that have not announced one to this server.
+    fn note_passed_on(self: &Arc<Port>, heard: &Peers) {
+        let status = self.shared.status();
+        let is_member =
+            |(server, _): &(NodeId, Address)| status.membership.standing(*server) != Standing::NonMember;
+        let of_members: Peers = heard.iter().filter(is_member).collect();
+        self.update_addresses(|book| book.passed_on.extend(&of_members));
+    }
+
     /// Logs why datagrams of a server from another cluster are ignored, at most once a minute.
     fn log_stranger(&self, received: &Received, source: SocketAddr) {
         let from = received.from;
@@ -417,8 +432,8 @@ impl Port {
         } else {
             warn!(
                 "ignoring {from} at {source}: it belongs to a cluster that has run before, and --initial-cluster does \
-                 not list it. If it is left over from an earlier cluster, stop it. If this server has lost its directory, \
-                 stop this one at once: it is about to form a new, empty cluster"
+                 not list it. If this server has lost its directory, follow the steps in the log of {from}. If {from} is \
+                 left over from an earlier cluster, stop it: this server may start no election until then"
             );
         }
     }

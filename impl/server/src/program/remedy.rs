@@ -110,6 +110,36 @@ impl Remedies {
         let _ = fs::write(self.data_dir.join(ADDRESSES_FILE), json);
     }
 
+    /// Returns the listed servers, each with the address that it had at the end of the last start, unless its flag has
+    /// changed since. So a restart does not forget that a server has moved.
+    pub fn listed_at_latest_addresses(&self) -> Peers {
+        let latest = self.latest_addresses(&AddressBook::default());
+        let with_latest_peer = |(server, listed): (NodeId, Address)| {
+            let peer = latest.get(server).map_or(listed.peer, |latest| latest.peer);
+            (server, Address { peer, http: listed.http })
+        };
+        self.listed.iter().map(with_latest_peer).collect()
+    }
+
+    /// Returns a warning if an earlier remedy has made a directory that takes the place of this server's. Another remedy
+    /// would undo it.
+    fn superseded(&self) -> Option<String> {
+        let names = [format!("{}-restored", self.server), self.replacement().to_string()];
+        let successor = names.iter().find_map(|name| latest_after(&self.data_dir, name))?;
+        Some(format!(
+            "An earlier recovery has replaced this directory by\n{}\n\
+             Stop this server, and start that one with the command that was printed then.\n\
+             Put that command into the service that has started this one.\n\
+             If you gave up that recovery, rename its directory and restart this server.",
+            successor.display()
+        ))
+    }
+
+    /// Returns the name of the server that replaces this one.
+    fn replacement(&self) -> NodeId {
+        NodeId(self.server.0.saturating_add(NAME_STEP))
+    }
+
     /// Notes for later starts that this server was removed from its cluster.
     pub fn save_removal(&self) {
         let _ = replace_file(&self.data_dir.join(REMOVED_FILE), "");
@@ -199,8 +229,13 @@ impl Remedies {
     /// Appends to `failure` the steps that replace this server by an empty one under a new name.
     pub fn add_replacement(&self, mut failure: Failure, book: &AddressBook) -> Failure {
         self.save_addresses(book);
+        if let Some(warning) = self.superseded() {
+            let _ = write!(failure.message, "\n\n{warning}");
+            return failure;
+        }
+
         let old = self.server;
-        let new = NodeId(old.0.saturating_add(NAME_STEP));
+        let new = self.replacement();
         let others = self.others(book);
         if others.names().next().is_none() {
             failure.message +=
@@ -215,6 +250,9 @@ impl Remedies {
         if let Some(http) = &self.address.http {
             add = add.flag("--http", http);
         }
+        remove = remove.flag("--expect-token", &self.token);
+        add = add.flag("--expect-token", &self.token);
+
         let mut place = "";
         if endpoints.is_empty() {
             place = "\nThis server knows no client address of the others. Run steps 1 and 3 on the\n\
@@ -270,6 +308,9 @@ impl Remedies {
             self.server,
             silent.join(", ")
         );
+        if let Some(warning) = self.superseded() {
+            return format!("{problem}{warning}");
+        }
         if lost.best != self.server {
             return format!(
                 "{problem}If their data is gone for good, follow the steps in the log of {}.",
@@ -296,7 +337,8 @@ impl Remedies {
              1. Stop all servers.\n\
              2. Save a backup from this server's log, and copy it to every machine.\n{}\n\
              3. Restore it for each server, on that server's machine.\n{}\n\
-             4. Start each server with the command that its restore has printed.",
+             4. Start each server with the command that its restore has printed. From now\n\
+             on, that command replaces the old one, also in the server's service.",
             self.server,
             save.indented(),
             restores.join("\n"),
@@ -372,15 +414,24 @@ fn absolute(path: &Path) -> PathBuf {
     path::absolute(path).unwrap_or_else(|_| path.to_path_buf())
 }
 
-/// Returns a path beside `dir` that does not exist: `name`, or else `name-2`, `name-3` and so on.
+/// Returns a path beside `dir`: `name` for the number 1, and then `name-2`, `name-3` and so on.
+fn numbered_beside(dir: &Path, name: &str, number: u32) -> PathBuf {
+    dir.with_file_name(if number == 1 { name.to_string() } else { format!("{name}-{number}") })
+}
+
+/// Returns the first numbered path beside `dir` that does not exist.
 fn unused_beside(dir: &Path, name: &str) -> PathBuf {
-    let mut path = dir.with_file_name(name);
     let mut number = 1;
-    while path.exists() {
+    while numbered_beside(dir, name, number).exists() {
         number += 1;
-        path = dir.with_file_name(format!("{name}-{number}"));
     }
-    path
+    numbered_beside(dir, name, number)
+}
+
+/// Returns the last numbered path beside `dir` that exists, unless that is `dir` itself.
+fn latest_after(dir: &Path, name: &str) -> Option<PathBuf> {
+    let paths = (1..u32::MAX).map(|number| numbered_beside(dir, name, number));
+    paths.take_while(|path| path.exists()).last().filter(|latest| latest != dir)
 }
 
 /// Returns the arguments without the program's name, and without the flags that belong to this server alone.

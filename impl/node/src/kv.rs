@@ -215,6 +215,7 @@ impl Store {
         let SessionId(session_time) = self.session_opened_at(at);
         match command {
             Command::Open => Applied::Opened(Arc::make_mut(&mut self.sessions).open(session_time).session),
+            Command::Probe(_) => Applied::Nothing,
             Command::Found(founding_id) => {
                 self.founding_id.get_or_insert(founding_id);
                 Applied::Nothing

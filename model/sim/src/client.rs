@@ -183,7 +183,7 @@ impl ClientRequest {
             Reply::Store(_) => ClientResponse::Exported,
             Reply::Refused(refusal) => ClientResponse::NotDone(refusal.to_string()),
             Reply::Silent(learner) => {
-                ClientResponse::NotDone(format!("{learner} does not answer the leader"))
+                ClientResponse::NotDone(format!("{learner} does not answer the leader in time"))
             }
             Reply::NoPeer(server) => ClientResponse::NotDone(format!("there is no voter {server}")),
             Reply::WasRemoved(server) => {

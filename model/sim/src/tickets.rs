@@ -104,7 +104,9 @@ impl Tickets {
         let is_proposal =
             matches!(ticket.request, Request::Execute(_) | Request::Change(_) | Request::Add(..));
         let last = raft.log().last();
-        if is_proposal && last != ticket.arrival.last {
+
+        // A promotion begins with a probe. Its own entry comes later.
+        if is_proposal && ticket.learner().is_none() && last != ticket.arrival.last {
             ticket.entry = Some((last, Fate::of(last, raft)));
         }
     }
@@ -401,7 +403,9 @@ pub fn operation_name(request: &Request, raft: &Raft) -> &'static str {
         Request::Change(Change::Remove(_)) => "remove",
         Request::Transfer(_) => "move-leader",
         // The API has no way to ask for these.
-        Request::Execute(Command::Note { .. } | Command::Prepare(_) | Command::Found(_))
+        Request::Execute(
+            Command::Note { .. } | Command::Prepare(_) | Command::Found(_) | Command::Probe(_),
+        )
         | Request::Change(Change::To(_)) => "internal",
     }
 }
@@ -419,7 +423,7 @@ fn describe(reply: &Reply) -> String {
         Reply::NotLeader(None) => "not the leader".into(),
         Reply::Refused(_) => "change refused".into(),
         Reply::WasRemoved(server) => format!("{server} was removed"),
-        Reply::Silent(learner) => format!("{learner} does not answer"),
+        Reply::Silent(learner) => format!("{learner} does not answer in time"),
         Reply::NoPeer(server) => format!("{server} is not a voter"),
         Reply::Replaced => "not executed".into(),
         Reply::Busy => "busy".into(),

@@ -504,6 +504,7 @@ fn command_text(command: &kv::Command) -> String {
     };
     match command {
         kv::Command::Open => "session".to_string(),
+        kv::Command::Probe(learner) => format!("probe-{learner}"),
         kv::Command::Found(_) => "founding-id".to_string(),
         kv::Command::Note { server, .. } | kv::Command::Prepare(kv::MemberChange::Add(server, _)) => {
             format!("address-of-{server}")

@@ -50,6 +50,8 @@ pub enum Command {
     Open,
     /// Gives the cluster its founding id, unless it has one.
     Found(FoundingId),
+    /// Changes nothing. The leader times how long this learner takes to store it, before it promotes the learner.
+    Probe(NodeId),
 }
 
 /// Random number that the first leader of a cluster puts into the log. It tells the cluster from every other one, even
@@ -140,7 +142,10 @@ impl Command {
             Command::Note { address, .. } | Command::Prepare(MemberChange::Add(_, address)) => {
                 address.http.iter().chain([&address.peer]).filter_map(HostPort::name).map(str::len).sum()
             }
-            Command::Open | Command::Found(_) | Command::Prepare(MemberChange::Remove(_)) => 0,
+            Command::Open
+            | Command::Found(_)
+            | Command::Probe(_)
+            | Command::Prepare(MemberChange::Remove(_)) => 0,
         };
         AROUND_BYTES_MAX + bytes
     }
@@ -256,6 +261,7 @@ impl fmt::Display for Command {
             |bytes: &Option<Bytes>| bytes.as_ref().map_or("nothing".into(), |bytes| format!("{bytes:?}"));
         match self {
             Command::Open => f.write_str("open"),
+            Command::Probe(learner) => write!(f, "probe {learner}"),
             Command::Found(founding_id) => write!(f, "found cluster {founding_id}"),
             Command::Prepare(MemberChange::Add(server, at)) => {
                 write!(f, "prepare to add {server} at {}", at.peer)

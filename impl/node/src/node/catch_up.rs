@@ -10,18 +10,19 @@
 //! **Rule.** Each request for a promotion is one round, and is refused if the round takes an election timeout.
 //! Replication goes on between requests, so a learner that is catching up needs less time for each further round.
 //!
-//! A round ends only with a message from the learner, because in an idle cluster even a dead learner has every entry. No
-//! round is needed if the learner has all committed entries and has answered the last heartbeat, or if it has been
-//! silent for an election timeout.
+//! A round begins with a new entry, the *probe*. Old acknowledgements prove nothing: in an idle cluster, a learner has
+//! every entry even if it is dead, far away, or its disk has stalled. A learner that has been silent for an election
+//! timeout is refused without a round.
 //!
 //! **Example.** n4 is 25 ms away, and clients write 2,000 times per second, so n4 always lacks about 100 entries. The
-//! request arrives when the leader's log ends at 5,000. After 50 ms n4 acknowledges entry 5,000, and is promoted.
+//! probe is entry 5,000. After 50 ms n4 acknowledges entry 5,000, and is promoted.
 
 use std::mem;
 
-use raftlab_core::{Change, Index, Input, NodeId, Span, Time};
+use raftlab_core::{Change, Index, Input, NodeId, Time};
 
 use super::{Node, Reply, RequestId};
+use crate::kv::Command;
 
 /// Round of replication to a learner, for which a request waits.
 #[derive(Clone, Copy, Debug)]
@@ -29,8 +30,8 @@ pub(super) struct Round {
     request_id: RequestId,
     learner: NodeId,
     began: Time,
-    /// Last index of the leader's log when the round began.
-    through: Index,
+    /// Index of the probe, once it is appended.
+    probe: Option<Index>,
 }
 
 impl Node {
@@ -39,48 +40,55 @@ impl Node {
         self.rounds.len()
     }
 
-    /// Handles a request for a promotion: answers it, appends the change, or begins a round.
+    /// Handles a request for a promotion: refuses it, or begins a round.
     pub(super) fn promote(&mut self, now: Time, request_id: RequestId, learner: NodeId) {
-        let has_all = self.has_acknowledged(learner, self.raft().commit());
-        let is_ready = has_all && self.was_heard_within(learner, self.timing.heartbeat(), now);
-        if is_ready || !self.may_promote_after_round(learner) {
-            return self.change(now, request_id, Change::Promote(learner), None);
+        if !self.may_promote_after_round(learner) {
+            return self.ask(now, request_id, Input::Reconfigure(Change::Promote(learner)));
+        }
+        if self.is_silent(learner, now) {
+            return self.refuse_unfit(now, request_id, learner);
         }
 
-        if self.was_heard_within(learner, self.timing.election(), now) {
-            let through = self.raft().log().last().index;
-            self.rounds.push(Round { request_id, learner, began: now, through });
-        } else {
-            self.refuse_silent(now, request_id, learner);
+        let probe = self.append_probe(now, learner);
+        self.rounds.push(Round { request_id, learner, began: now, probe });
+    }
+
+    /// Appends a probe, and returns its index. Returns `None` while the learner has acknowledged nothing: requests for a
+    /// server that was never started must not fill the log.
+    fn append_probe(&mut self, now: Time, learner: NodeId) -> Option<Index> {
+        if !self.has_acknowledged(learner, Index(1)) {
+            return None;
         }
+
+        self.step_core(now, Input::Propose(Command::Probe(learner).encode()));
+        Some(self.raft().log().last().index)
     }
 
     /// Ends the rounds that are complete, have taken too long, or have become pointless.
     pub(super) fn end_rounds(&mut self, now: Time) {
         for round in mem::take(&mut self.rounds) {
-            let Round { request_id, learner, began, through } = round;
-            let has_answered = self.driver.last_heard(learner).is_some_and(|heard| heard >= began);
-            let is_late = began.after(self.timing.election()) <= now;
+            let Round { request_id, learner, began, probe } = round;
 
             if !self.may_promote_after_round(learner) {
                 // The core says why not: this server no longer leads, or another change came first.
                 self.ask(now, request_id, Input::Reconfigure(Change::Promote(learner)));
-            } else if is_late && !has_answered {
-                self.refuse_silent(now, request_id, learner);
-            } else if is_late {
-                // The core says how far behind the learner is, unless it has just caught up completely.
-                self.ask(now, request_id, Input::Reconfigure(Change::Promote(learner)));
-            } else if has_answered && self.has_acknowledged(learner, through) {
+            } else if began.after(self.timing.election()) <= now {
+                self.refuse_unfit(now, request_id, learner);
+            } else if let Some(through) = probe.filter(|probe| self.has_acknowledged(learner, *probe)) {
                 self.ask(now, request_id, Input::Reconfigure(Change::PromoteAfterRound { learner, through }));
             } else {
-                self.rounds.push(round);
+                let probe = probe.or_else(|| self.append_probe(now, learner));
+                self.rounds.push(Round { probe, ..round });
             }
         }
     }
 
-    /// Refuses to promote a learner that does not answer. The core refuses only one that lacks entries.
-    fn refuse_silent(&mut self, now: Time, request_id: RequestId, learner: NodeId) {
-        if self.has_acknowledged(learner, self.raft().commit()) {
+    /// Refuses to promote a learner that has not finished a round in time.
+    fn refuse_unfit(&mut self, now: Time, request_id: RequestId, learner: NodeId) {
+        let has_fallen_silent = self.has_acknowledged(learner, Index(1)) && self.is_silent(learner, now);
+
+        // The core says how many entries a learner lacks. But it would promote one that has all committed entries.
+        if has_fallen_silent || self.has_acknowledged(learner, self.raft().commit()) {
             self.output.replies.push((request_id, Reply::Silent(learner)));
         } else {
             self.ask(now, request_id, Input::Reconfigure(Change::Promote(learner)));
@@ -96,7 +104,8 @@ impl Node {
         self.raft().progress(learner).is_some_and(|progress| progress.match_index >= index)
     }
 
-    fn was_heard_within(&self, learner: NodeId, span: Span, now: Time) -> bool {
-        self.driver.last_heard(learner).is_some_and(|heard| now <= heard.after(span))
+    /// Returns whether the learner has sent nothing for an election timeout.
+    fn is_silent(&self, learner: NodeId, now: Time) -> bool {
+        self.driver.last_heard(learner).is_none_or(|heard| heard.after(self.timing.election()) <= now)
     }
 }

@@ -61,6 +61,7 @@ impl Model {
                 Applied::AddressSet
             }
             Step::Command(Command::Open) => self.open(),
+            Step::Command(Command::Probe(_)) => unreachable!("the load promotes no learner"),
             Step::Command(Command::Found(_)) => unreachable!("the load founds no cluster"),
             Step::Command(Command::Execute { request: None, operation }) => {
                 Applied::Done { response: self.execute(operation), is_repeated: false }

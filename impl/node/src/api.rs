@@ -357,7 +357,7 @@ codes! {
     Refused 409 false "This membership change is not possible now."
     Malformed 400 false "The request is invalid."
     TooLarge 413 false "The request is too large for a datagram between servers."
-    NoSpace 507 false "The request needs more space than the leader's quota allows. Reads and deletes still work."
+    NoSpace 507 false "The request needs more space than the quota allows. Reads and deletes still work."
     NoLease 409 false "The request requires a lease read, but this server does not use leases."
     NoChaos 403 false "Fault injection is disabled. Start the server with `--chaos`."
     Forbidden 403 false "The request comes from a page of another website, or names an unknown host."

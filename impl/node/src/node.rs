@@ -17,12 +17,13 @@
 //! | both | over quota | the request needs more space than the [quota](crate::quota) allows |
 //! | both | unknown | [`WAIT_MAX`] has passed, or a snapshot covers the command |
 //!
-//! A promotion may first wait up to an election timeout for its learner: see `node/catch_up.rs`.
+//! A promotion first waits up to an election timeout for its learner: see `node/catch_up.rs`.
 //!
 //! If an entry is truncated, its client gets no reply yet, because a later leader may still commit the entry. A client
 //! that does not know the outcome of its command sends it again, in the same session and with the same number.
 
 mod catch_up;
+mod health;
 mod pending;
 mod space;
 
@@ -37,6 +38,8 @@ use raftlab_core::{
 };
 
 use self::catch_up::Round;
+pub use self::health::Blockage;
+use self::health::Health;
 pub use self::pending::PendingWork;
 use self::space::Space;
 use crate::kv::{Applied, Bytes, Command, FoundingId, MemberChange, Pair, Store};
@@ -90,6 +93,7 @@ pub struct Node {
     /// Promotions that wait for their learners.
     rounds: Vec<Round>,
     space: Space,
+    health: Health,
     /// Work that the driver has released for `store`, and that did not fit into the last output.
     unapplied: VecDeque<Apply>,
     /// Stores from the leader's snapshots that the core has installed. Each replaces `store` when the log has recorded it.
@@ -208,7 +212,7 @@ pub enum Reply {
     Refused(Refusal),
     /// The server was not added, because a removed server had its name.
     WasRemoved(NodeId),
-    /// The learner was not promoted, because it has not answered for an election timeout.
+    /// The learner was not promoted, because it has not acknowledged a new entry within an election timeout.
     Silent(NodeId),
     /// The transfer had no effect, because its target is not a voter.
     NoPeer(NodeId),
@@ -293,6 +297,7 @@ impl Node {
             store,
             rounds: Vec::new(),
             space: Space::default(),
+            health: Health::default(),
             unapplied: VecDeque::new(),
             received: VecDeque::new(),
             paused_until: Time(0),
@@ -397,9 +402,11 @@ impl Node {
             NodeInput::Snapshot(SnapshotInput::Finished(input, store)) => {
                 let snapshot = self.raft().snapshot().cloned();
                 let answer = self.step_core(now, input);
-                self.counters.snapshots_taken += u64::from(matches!(answer, Some(Answer::Compacted(_))));
+                let is_taken = matches!(answer, Some(Answer::Compacted(_)));
+                self.counters.snapshots_taken += u64::from(is_taken);
                 let is_installed =
                     self.raft().snapshot().map(Arc::as_ptr) != snapshot.as_ref().map(Arc::as_ptr);
+                self.space.has_snapshot_failed &= !is_taken && !is_installed;
                 self.received.extend(store.filter(|_| is_installed).map(|store| *store));
             }
             NodeInput::Snapshot(SnapshotInput::Damaged(chunk)) => {
@@ -408,6 +415,7 @@ impl Node {
             }
             NodeInput::Snapshot(SnapshotInput::DiskFull(chunk)) => {
                 self.counters.snapshots_failed += 1;
+                self.space.has_snapshot_failed = true;
                 match chunk {
                     Some(chunk) => {
                         self.paused_until = now.after(Span(self.timing.election().0 * FULL_DISK_PAUSE));
@@ -427,6 +435,7 @@ impl Node {
         self.propose_founding_id(now);
         self.end_rounds(now);
         self.compact_long_log(now);
+        self.check_health(now);
         self.answer_timed_out(now);
     }
 

@@ -34,8 +34,6 @@ pub struct Peers(BTreeMap<NodeId, Address>);
 pub struct AddressBook {
     /// Addresses in the log. They count least, because they cannot change until the servers have found each other.
     pub logged: Peers,
-    /// Addresses that other servers have passed on.
-    pub passed_on: Peers,
     /// Addresses in `--initial-cluster`.
     pub listed: Peers,
     /// Addresses that running servers have announced themselves. They count most.
@@ -48,7 +46,6 @@ impl AddressBook {
     /// Returns the addresses to use.
     pub fn current(&self) -> Peers {
         let mut current = self.logged.clone();
-        current.extend(&self.passed_on);
         current.extend(&self.listed);
         current.extend(&self.announced);
         for server in &self.relayed {

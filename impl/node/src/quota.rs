@@ -10,8 +10,11 @@
 //!
 //! Only the leader refuses requests, and it does so *before* it appends them. So a refused request takes no space, and
 //! the state machine knows nothing of the quota: servers with different quotas apply the same entries in the same way.
+//! Every member must store what the leader admits, so the smallest quota of the members counts.
 
 use std::fmt;
+
+use serde::{Deserialize, Serialize};
 
 use crate::kv::SESSIONS_MAX;
 use crate::wal::SEGMENT_BYTES;
@@ -29,8 +32,17 @@ const DISK_BASE_BYTES: u64 = 40 * MIB;
 const RESPONSE_BYTES_MAX: u64 = 160;
 
 /// Limit on the [size of the store](crate::kv::Store::bytes).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Quota(u64);
+
+/// Identity of a file system. Servers that announce the same one compete for its space.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DiskId {
+    /// Random number that the machine's kernel chose when it booted; 0 if it has none.
+    pub boot: u128,
+    /// Number of the device on that machine.
+    pub device: u64,
+}
 
 /// Bound that a refused request would have exceeded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,7 +86,7 @@ impl Quota {
         self.0
     }
 
-    /// Returns the disk space in bytes that a server's files never exceed, if no leader has a larger quota.
+    /// Returns the disk space in bytes that a server's files never exceed.
     pub fn disk_bytes(self) -> u64 {
         self.0.saturating_mul(DISK_FACTOR).saturating_add(DISK_BASE_BYTES)
     }

@@ -5,7 +5,7 @@ use raftlab_core::{Features, Index, Membership, NodeId, Progress, Term, Timing};
 
 use crate::event::EventKind;
 use crate::kv::FoundingId;
-use crate::node::{Counters, Node};
+use crate::node::{Blockage, Counters, Node};
 use crate::peers::Peers;
 use crate::quota::Quota;
 use crate::role::{Role, RoleReason};
@@ -51,8 +51,14 @@ pub struct Status {
     pub keys: usize,
     /// Size of the store in bytes, as the quota counts it.
     pub store_bytes: u64,
-    /// Limit on that size, while this server leads.
+    /// Limit on that size: the smallest quota of the members.
     pub quota: Quota,
+    /// Quota that this server announces.
+    pub own_quota: Quota,
+    /// Member with the smallest quota, if that is less than this server's own.
+    pub strictest_member: Option<NodeId>,
+    /// Reason why writes do not get through this server, if any.
+    pub blockage: Option<Blockage>,
     /// True if the server has not applied what its leader had committed an election timeout ago.
     pub is_behind: bool,
     /// True if the server knows that it was removed from the cluster.
@@ -94,6 +100,9 @@ impl Status {
             keys: node.store().len(),
             store_bytes: node.store().bytes(),
             quota: node.quota(),
+            own_quota: node.own_quota(),
+            strictest_member: node.strictest_member(),
+            blockage: node.blockage(),
             is_behind: node.is_behind(),
             is_removed: raft.is_removed(),
             counters: node.counters(),

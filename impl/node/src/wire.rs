@@ -54,7 +54,8 @@ pub use self::key::{Key, KeyError};
 pub use self::pieces::{Pieces, split};
 pub use self::round_trip::{RoundTrip, Stamps};
 use crate::amnesia::Claims;
-use crate::peers::{Address, Peers};
+use crate::peers::Address;
+use crate::quota::{DiskId, Quota};
 
 /// Version of the wire format.
 pub const VERSION: u8 = 6;
@@ -139,9 +140,10 @@ pub struct Announcement {
     pub address: Address,
     /// Last entry of its log. After a majority is lost, this shows which survivor has the latest data.
     pub last: LogId,
-    /// Addresses that other servers have announced to the sender. Two members that have both moved may know of each other
-    /// in no other way.
-    pub heard: Peers,
+    /// Its own quota. The smallest one of all members counts.
+    pub quota: Quota,
+    /// File system of its log.
+    pub disk: DiskId,
 }
 
 /// Reason why a datagram was dropped.

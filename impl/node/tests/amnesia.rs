@@ -5,6 +5,7 @@ use raftlab_node::amnesia::{AmnesiaGuard, Claims, GuardError, WriteId};
 use raftlab_node::disk::MemoryDisk;
 use raftlab_node::kv::FoundingId;
 use raftlab_node::peers::Address;
+use raftlab_node::quota::{DiskId, Quota};
 use raftlab_node::wal::{Identity, Wal};
 use raftlab_node::wire::{Announcement, Codec, Header, Key, Received};
 
@@ -157,7 +158,12 @@ fn an_announcement_survives_the_wire() {
     let [sender, receiver] = [MEMBER, NodeId(1)].map(|server| Codec::new(7, server, 1, Key::new([0; 32])));
     let address =
         Address { peer: "raft-2:7001".parse().unwrap(), http: Some("10.0.0.2:9001".parse().unwrap()) };
-    let announcement = Announcement { address, last: LogId::ZERO, heard: "n3=raft-3:7001".parse().unwrap() };
+    let announcement = Announcement {
+        address,
+        last: LogId::ZERO,
+        quota: Quota::MIN,
+        disk: DiskId { boot: u128::MAX, device: 7 },
+    };
 
     let datagram = sender.encode_announcement(NodeId(1), Header::default(), &announcement).unwrap();
     assert_eq!(receiver.decode(&datagram).unwrap().announcement, Some(announcement));

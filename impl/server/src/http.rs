@@ -27,14 +27,13 @@ use raftlab_node::api::{Code, ErrorDocument};
 use raftlab_node::metrics::Metrics;
 use raftlab_node::node::{Reply, Request, WAIT_MAX};
 use raftlab_node::quota::Exceeded;
-use raftlab_units::format::size;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 
 pub use self::connections::CONNECTIONS_MAX;
-use crate::process::{Handle, Rejected};
+use crate::process::{Handle, Rejected, needed_space};
 
 /// Time that a request waits for the core, unless its `timeout_ms` sets another one. After that, the response to a
 /// write says that the outcome is unknown.
@@ -45,7 +44,8 @@ const TIMEOUT_MAX: Duration = Duration::from_micros(WAIT_MAX.0);
 
 // Error messages for the replies of the core.
 const WAS_REMOVED: &str = "was removed from this cluster, and a name is never used twice: choose a new one";
-const SILENT: &str = "does not answer the leader: check that it runs and is reachable, then promote it";
+const SILENT: &str = "does not acknowledge new entries within an election timeout: check that it runs, is \
+                      reachable, and can write to its disk, then promote it";
 const REPLACED: &str = "another leader overwrote the entry, so it never takes effect: send the request again";
 const BUSY: &str =
     "the leader has too many uncommitted entries: check that it reaches a majority, or try again later";
@@ -204,18 +204,22 @@ impl App {
     fn over_quota(&self, exceeded: Exceeded) -> ErrorResponse {
         let status = self.handle.status();
         let quota = status.quota;
+        let limit = match status.strictest_member {
+            Some(member) => format!("{member}'s quota of {quota}"),
+            None => format!("the quota of {quota}"),
+        };
         let problem = match exceeded {
             Exceeded::Log => return error_response(Code::Busy, LOG_FULL),
             Exceeded::Store => format!(
-                "the store is full: this value does not fit into the quota of {quota}. Reads and deletes still work. \
+                "the store is full: this value does not fit into {limit}. Reads and deletes still work. \
                  Delete keys that you no longer need"
             ),
             Exceeded::Responses => format!(
-                "the sessions keep as many responses as the quota of {quota} allows. Send one command at a time, with \
+                "the sessions keep as many responses as {limit} allows. Send one command at a time, with \
                  `unanswered` equal to `sequence`"
             ),
             Exceeded::Servers => format!(
-                "the cluster remembers as many servers, removed ones included, as the quota of {quota} allows. Keep \
+                "the cluster remembers as many servers, removed ones included, as {limit} allows. Keep \
                  the present members"
             ),
         };
@@ -224,7 +228,7 @@ impl App {
         let message = format!(
             "{problem}, or restart the servers one by one with `--quota-backend-bytes {larger}`, if each has {} of disk \
              space",
-            size(larger.disk_bytes())
+            needed_space(larger)
         );
         error_response(Code::NoSpace, message)
     }

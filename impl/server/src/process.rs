@@ -68,6 +68,8 @@ use self::core_thread::{Core, Disk};
 pub use self::error::{ChaosError, EndError, Rejected, StartError};
 use self::inbox::Inbox;
 use self::inputs::Inputs;
+use self::quota::DiskShare;
+pub(crate) use self::quota::needed_space;
 pub use self::shared::Shared;
 pub(crate) use self::shared::log_event;
 use self::snapshot_threads::SnapshotThreads;
@@ -209,14 +211,16 @@ impl Process {
         let is_first_key = listen.ip().is_loopback() && !incarnation::exists(&options.data_dir);
         let key = if is_first_key { Key::read_or_create } else { Key::read }(&options.key_file)?;
         let (fired, is_stopping) = (Arc::new(FaultCounters::default()), Arc::new(AtomicBool::new(false)));
-        let (disk, profile, quota) = open_disk(&options, &fired, &is_stopping)?;
+        let (disk, profile, share) = open_disk(&options, &fired, &is_stopping)?;
         let identity = Identity { cluster: cluster_id(&options.token), server: own };
-        let Opened { mut wal, durable, recovery } = Wal::open(disk, identity, quota.segment_bytes())?;
+        let segment_bytes = share.segment_bytes(options.peers.names().count());
+        let Opened { mut wal, durable, recovery } = Wal::open(disk, identity, segment_bytes)?;
         initial_members::check_backup(&options, &durable)?;
         warn_of_promise(durable.promise, &options.config);
         initial_members::check(&options.data_dir, &options.config, options.allow_other_members)?;
         let socket = open_socket(listen).map_err(|error| StartError::Listen { address: listen, error })?;
         let incarnation = incarnation::next(&options.data_dir)?;
+        share.save();
         let amnesia = AmnesiaGuard::start(
             &mut wal,
             incarnation,
@@ -234,10 +238,11 @@ impl Process {
         let founding_id = amnesia.new_founding_id(RandomState::new().hash_one(incarnation));
         let node = Node::recover(config, durable, store, settings, Time(0), observer)
             .with_founding_id(founding_id)
-            .with_quota(quota);
+            .with_quota(share.quota());
         let shared =
             Arc::new(Shared::new(Status::of(&node), amnesia, settings.seed, fired, profile, is_stopping));
-        let run = Process::run(options, recovery, (socket, codec, key, mtu), shared, (wal, node, journal));
+        let run =
+            Process::run(options, recovery, (socket, codec, key, mtu), shared, (wal, node, journal), share);
         run.map_err(|error| StartError::Listen { address: listen, error })
     }
 
@@ -248,11 +253,12 @@ impl Process {
         (socket, codec, key, mtu): (UdpSocket, Codec, Key, u16),
         shared: Arc<Shared>,
         (wal, node, journal): (disk_thread::Log, Node, Option<Journal>),
+        share: DiskShare,
     ) -> io::Result<Process> {
         let Options { peers, settings, address, chaos, .. } = options;
         let (inputs, inbox) = Inbox::new();
         let mut threads = Vec::new();
-        let port = Arc::new(Port::new(socket, codec, mtu, address, Arc::clone(&shared)));
+        let port = Arc::new(Port::new(socket, codec, mtu, address, share.disk(), Arc::clone(&shared)));
         port.update_addresses(|book| book.listed = peers);
         if chaos {
             let (port, core) = (Arc::clone(&port), inputs.clone());
@@ -286,6 +292,7 @@ impl Process {
         let core = Core {
             node,
             disk,
+            share,
             snapshots,
             port,
             datagram: Vec::new(),
@@ -370,7 +377,7 @@ fn open_disk(
     options: &Options,
     fired: &Arc<FaultCounters>,
     is_stopping: &Arc<AtomicBool>,
-) -> Result<(Directory, Arc<SharedDiskFault>, Quota), StartError> {
+) -> Result<(Directory, Arc<SharedDiskFault>, DiskShare), StartError> {
     initial_members::check_directories(options)?;
     let path = options.log_dir();
     let in_directory = StartError::at(&path);
@@ -383,8 +390,8 @@ fn open_disk(
     initial_members::check_log(&disk, options)?;
     let is_readable = !profile.fault().stall;
     probe::warn_of_slow_disk(&disk, options.settings.timing, is_readable);
-    let quota = quota::choose(options.quota, &disk, &path).map_err(in_directory)?;
-    Ok((disk, profile, quota))
+    let share = DiskShare::measure(options, &disk).map_err(in_directory)?;
+    Ok((disk, profile, share))
 }
 
 fn open_journal(dir: &Path, identity: Identity) -> Result<(Journal, Box<dyn Observer>), StartError> {

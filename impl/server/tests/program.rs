@@ -383,13 +383,21 @@ pub struct SmallDisk(std::path::PathBuf);
 
 impl SmallDisk {
     pub fn mount(dir: &std::path::Path) -> Option<SmallDisk> {
+        SmallDisk::mount_with(dir, 48)
+    }
+
+    pub fn mount_with(dir: &std::path::Path, mebibytes: u64) -> Option<SmallDisk> {
         std::fs::create_dir_all(dir).unwrap();
         let mut mount = Command::new("mount");
-        let mounted = mount.args(["-t", "tmpfs", "-o", "size=48m", "tmpfs"]).arg(dir).output().ok()?;
+        let mounted = mount
+            .args(["-t", "tmpfs", "-o", &format!("size={mebibytes}m"), "tmpfs"])
+            .arg(dir)
+            .output()
+            .ok()?;
         mounted.status.success().then(|| SmallDisk(dir.to_path_buf()))
     }
 
-    fn grow(&self) {
+    pub fn grow(&self) {
         let grown = Command::new("mount").args(["-o", "remount,size=256m"]).arg(&self.0).status().unwrap();
         assert!(grown.success());
     }

@@ -25,6 +25,7 @@ impl Node {
             reads,
             output,
             space: _,
+            health: _,
             timing: _,
             limits: _,
             paused_until: _,

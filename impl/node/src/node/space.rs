@@ -1,8 +1,8 @@
 //! Enforcement of the [quota](crate::quota): which requests a leader admits, and how every server bounds its log.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
-use raftlab_core::{Body, Entry, Index, Input, Log, LogId, ReadMode, Span, Time};
+use raftlab_core::{Body, Change, Entry, Index, Input, Log, LogId, NodeId, ReadMode, Span, Time};
 
 use super::{FULL_DISK_PAUSE, Node, Reply, Request};
 use crate::kv::{Command, Operation, SESSIONS_MAX, UNANSWERED_MAX};
@@ -14,7 +14,11 @@ const RECORD_OVERHEAD_BYTES: u64 = 96;
 /// A server's quota, and what it needs to keep its log within it.
 #[derive(Debug)]
 pub(super) struct Space {
-    quota: Quota,
+    own_quota: Quota,
+    /// Member with the smallest quota, if that is less than this server's own.
+    strictest: Option<(NodeId, Quota)>,
+    /// True if the last attempt to take or receive a snapshot has found the disk full.
+    pub has_snapshot_failed: bool,
     log: LogBytes,
     /// Start of the log when its length last caused a snapshot, and the time of that.
     forced: Option<(Index, Time)>,
@@ -33,7 +37,13 @@ struct LogBytes {
 
 impl Default for Space {
     fn default() -> Space {
-        Space { quota: Quota::DEFAULT, log: LogBytes::default(), forced: None }
+        Space {
+            own_quota: Quota::DEFAULT,
+            strictest: None,
+            has_snapshot_failed: false,
+            log: LogBytes::default(),
+            forced: None,
+        }
     }
 }
 
@@ -41,13 +51,42 @@ impl Node {
     /// Replaces the [default](Quota::DEFAULT) quota.
     #[must_use]
     pub fn with_quota(mut self, quota: Quota) -> Node {
-        self.space.quota = quota;
+        self.space.own_quota = quota;
         self
     }
 
-    /// Returns the quota.
+    /// Sets this server's quota, and those that other servers have announced. Only those of the present members count,
+    /// so call it again when the members have changed.
+    pub fn set_quotas(&mut self, own_quota: Quota, announced: &BTreeMap<NodeId, Quota>) {
+        let of_members = self.raft().peers().filter_map(|member| Some((member, *announced.get(&member)?)));
+        let smallest = of_members.min_by_key(|(_, quota)| *quota);
+
+        self.space.own_quota = own_quota;
+        self.space.strictest = smallest.filter(|(_, quota)| *quota < own_quota);
+    }
+
+    /// Returns the quota that is in force: the smallest one of the members.
     pub fn quota(&self) -> Quota {
-        self.space.quota
+        self.space.strictest.map_or(self.space.own_quota, |(_, quota)| quota)
+    }
+
+    /// Returns this server's own quota.
+    pub fn own_quota(&self) -> Quota {
+        self.space.own_quota
+    }
+
+    /// Returns the member whose quota is in force, unless that is this server's own.
+    pub fn strictest_member(&self) -> Option<NodeId> {
+        self.space.strictest.map(|(member, _)| member)
+    }
+
+    /// Returns whether this server needs a snapshot to store more entries, and its disk has no room for one. It keeps
+    /// trying, so this ends when there is room.
+    pub(super) fn is_stuck_without_snapshot(&self, now: Time) -> bool {
+        // The leader's next attempt follows soon after the pause.
+        let awaits_snapshot = now < self.paused_until.after(self.timing.election());
+        let is_log_full = self.space.log.total() >= self.log_bytes_max();
+        self.space.has_snapshot_failed && (awaits_snapshot || is_log_full)
     }
 
     /// Returns the reply that refuses a request for lack of space, or `None` if the request may go on.
@@ -69,7 +108,7 @@ impl Node {
                 let refusal = self.refuse_operation(operation);
                 refusal.or_else(|| self.refuse_response(is_pipelined)).or_else(|| self.refuse_entry())
             }
-            Request::Execute(Command::Open) => self.refuse_entry(),
+            Request::Execute(Command::Open) | Request::Change(Change::Promote(_)) => self.refuse_entry(),
             Request::Get(_) if self.raft().config().features().reads == ReadMode::Log => self.refuse_entry(),
             Request::Add(..) => {
                 let is_full = self.store.peers().names().count() as u64 >= self.quota().servers_max();
@@ -153,8 +192,8 @@ impl Node {
         applied >= self.log_bytes_max() / 2
     }
 
-    /// Returns the length of the log at which a leader appends no more. The store can exceed this server's quota, if the
-    /// leader's is larger. Such a store must not be rewritten for every few entries.
+    /// Returns the length of the log at which a leader appends no more. The store can exceed the quota, if that was
+    /// lowered. Such a store must not be rewritten for every few entries.
     fn log_bytes_max(&self) -> u64 {
         let snapshot_bytes = self.raft().snapshot().map_or(0, |snapshot| snapshot.length);
         self.quota().bytes().max(snapshot_bytes)

@@ -1,8 +1,10 @@
 //! The quota, against every kind of request that takes space.
 
+use std::collections::BTreeMap;
+
 use raftlab_core::{DiskIo, Entry, NodeId, Request, Sequence, SessionId, Span};
 use raftlab_node::kv::{Applied, Command, Operation, Store};
-use raftlab_node::node::{self, Reply};
+use raftlab_node::node::{self, Blockage, Reply};
 use raftlab_node::peers::Address;
 use raftlab_node::quota::{Exceeded, Quota};
 
@@ -58,6 +60,14 @@ fn fill(world: &mut World) -> usize {
 
 fn log_bytes(world: &mut World, server: NodeId) -> u64 {
     world.process(server).node.raft().log().entries().iter().map(Entry::size).sum()
+}
+
+fn blockage(world: &mut World, server: NodeId) -> Option<Blockage> {
+    // A process wakes its node after every input. This world does so only for timers.
+    let now = world.now;
+    world.process(server).node.wake(now);
+    world.carry_out(server);
+    world.process(server).node.blockage()
 }
 
 fn assert_stores_are_equal(world: &mut World) {
@@ -129,15 +139,29 @@ fn servers_with_different_quotas_have_the_same_store() {
 }
 
 #[test]
+fn a_leader_keeps_to_the_smallest_quota_of_its_members() {
+    let (mut world, leader) = cluster(Quota::MIN);
+    let follower = NodeId(leader.0 % 3 + 1);
+    let stranger = NodeId(4);
+    let announced = BTreeMap::from([(follower, Quota::new(2 << 20).unwrap()), (stranger, Quota::MIN)]);
+
+    world.process(leader).node.set_quotas(Quota::DEFAULT, &announced);
+    assert_eq!(fill(&mut world), (2 << 20) / VALUE_BYTES);
+    assert_eq!(world.process(leader).node.strictest_member(), Some(follower));
+}
+
+#[test]
 fn a_leader_without_a_snapshot_stops_appending_and_goes_on_by_itself() {
     let (mut world, leader) = cluster(Quota::MIN);
     world.full = Some(leader);
     let replies: Vec<_> = (0..40).map(|_| world.request(large_delete())).collect();
     assert_eq!(replies.last(), Some(&Some(Reply::OverQuota(Exceeded::Log))));
     assert!(log_bytes(&mut world, leader) <= Quota::MIN.bytes() + VALUE_BYTES as u64);
+    assert_eq!(blockage(&mut world, leader), Some(Blockage::DiskFull));
 
     world.full = None;
     world.retry(&large_delete());
+    assert_eq!(blockage(&mut world, leader), None);
 }
 
 #[test]
@@ -147,9 +171,11 @@ fn a_follower_without_a_snapshot_stops_appending_and_catches_up_later() {
     world.full = Some(follower);
     (0..50).for_each(|_| _ = world.retry(&large_delete()));
     assert!(log_bytes(&mut world, follower) <= Quota::MIN.bytes() * 3 / 2 + VALUE_BYTES as u64);
+    assert_eq!(blockage(&mut world, follower), Some(Blockage::DiskFull));
 
     world.full = None;
     assert_stores_are_equal(&mut world);
+    assert_eq!(blockage(&mut world, follower), None);
 }
 
 #[test]

@@ -9,7 +9,7 @@ use axum::response::{IntoResponse, Response};
 use raftlab_node::api::{ChaosDocument, Code};
 use raftlab_node::chaos::ChaosRequest;
 use raftlab_node::metrics;
-use raftlab_node::node::{Reply, Request};
+use raftlab_node::node::{Blockage, Reply, Request};
 use tokio::sync::Semaphore;
 
 use super::connections::end_at;
@@ -59,8 +59,12 @@ pub async fn readyz(State(app): State<App>) -> Response {
         "the server is stopping\n"
     } else if status.is_removed {
         "this server was removed from the cluster\n"
+    } else if status.blockage == Some(Blockage::DiskFull) {
+        "the disk has no room for a snapshot: free some space\n"
     } else if status.leader.is_none() {
         "no leader is known\n"
+    } else if status.blockage == Some(Blockage::NoCommits) {
+        "the leader cannot commit: check the disks of the voters\n"
     } else if status.is_behind {
         "this server has not caught up with the leader\n"
     } else {

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
 use raftlab_core::{LogId, NodeId};
+use raftlab_node::quota::{DiskId, Quota};
+use raftlab_node::wire::Announcement;
 
 /// Minimum time between two challenges of one process. Two servers that doubt each other would never stop otherwise.
 const CHALLENGE_INTERVAL_US: u64 = 20_000;
@@ -17,8 +19,8 @@ pub struct Contacts(Mutex<BTreeMap<NodeId, Contact>>);
 
 #[derive(Debug, Default)]
 struct Contact {
-    /// Time of the last greeting that was accepted, and the last entry that it announced.
-    greeting: Option<(u64, LogId)>,
+    /// Time of the last greeting that was accepted, and what it announced.
+    greeting: Option<(u64, Announcement)>,
     /// Time of the last challenge, and the incarnation that it was for.
     challenge: Option<(u64, u64)>,
     /// Time at which a stranger of this name was last logged.
@@ -26,19 +28,35 @@ struct Contact {
 }
 
 impl Contacts {
-    /// Notes a greeting from a server of this cluster, whose log ends at `last`.
-    pub fn note_greeting(&self, server: NodeId, last: LogId, now: u64) {
-        self.0.lock().entry(server).or_default().greeting = Some((now, last));
+    /// Notes a greeting from a server of this cluster.
+    pub fn note_greeting(&self, server: NodeId, announcement: Announcement, now: u64) {
+        self.0.lock().entry(server).or_default().greeting = Some((now, announcement));
+    }
+
+    /// Returns the quota that each server has last announced, however long ago: one that is down must catch up later.
+    pub fn quotas(&self) -> BTreeMap<NodeId, Quota> {
+        let contacts = self.0.lock();
+        contacts
+            .iter()
+            .filter_map(|(server, contact)| Some((*server, contact.greeting.as_ref()?.1.quota)))
+            .collect()
+    }
+
+    /// Returns the disk that a server has last announced.
+    pub fn disk_of(&self, server: NodeId) -> Option<DiskId> {
+        let contacts = self.0.lock();
+        let (_, announcement) = contacts.get(&server)?.greeting.as_ref()?;
+        Some(announcement.disk)
     }
 
     /// Returns the servers that have greeted this one at `since` or later, each with its last entry.
     pub fn greetings_since(&self, since: u64) -> BTreeMap<NodeId, LogId> {
         let mut greetings = BTreeMap::new();
         for (server, contact) in self.0.lock().iter() {
-            if let Some((at, last)) = contact.greeting
-                && at >= since
+            if let Some((at, announcement)) = &contact.greeting
+                && *at >= since
             {
-                greetings.insert(*server, last);
+                greetings.insert(*server, announcement.last);
             }
         }
         greetings

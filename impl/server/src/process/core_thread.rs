@@ -19,6 +19,7 @@ use tracing::trace_span;
 
 use super::disk_thread::{self, Log};
 use super::inbox::{Disconnected, Inbox};
+use super::quota::DiskShare;
 use super::shared::Shared;
 use super::snapshot_threads::SnapshotThreads;
 use super::transport::Port;
@@ -45,6 +46,7 @@ pub enum Disk {
 pub struct Core {
     pub node: Node,
     pub disk: Disk,
+    pub share: DiskShare,
     pub snapshots: SnapshotThreads,
     pub port: Arc<Port>,
     /// Buffer in which datagrams are encoded.
@@ -251,7 +253,16 @@ impl Core {
         }
     }
 
+    /// Follows what the members have announced: which of them share this server's disk, and their quotas.
+    fn update_quotas(&mut self) {
+        let contacts = &self.port.contacts;
+        let disks: Vec<_> = self.node.raft().peers().map(|member| contacts.disk_of(member)).collect();
+        self.share.divide(&disks);
+        self.node.set_quotas(self.share.quota(), &contacts.quotas());
+    }
+
     fn publish(&mut self, before: &Status) {
+        self.update_quotas();
         let status = Status::of(&self.node);
         if status.peers != self.logged {
             self.logged = status.peers.clone();
@@ -265,5 +276,10 @@ impl Core {
         self.shared.set_timers(self.now().0);
         self.shared.publish(status);
         self.published = Some(Instant::now());
+
+        // Clients can fill a small quota before the next regular greeting.
+        if self.node.own_quota() < before.own_quota {
+            self.node.raft().peers().for_each(|member| self.port.greet(member));
+        }
     }
 }

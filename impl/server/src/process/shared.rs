@@ -150,7 +150,9 @@ pub fn log_event(server: NodeId, term: Term, kind: EventKind) -> Event {
     match event.kind {
         EventKind::Panicked { .. } => tracing::error!(event = %event.json(), "a thread panicked"),
         EventKind::Ended { .. } => tracing::error!(event = %event.json(), "the server exits"),
-        EventKind::Fault { .. } => tracing::warn!(event = %event.json(), "{event}"),
+        EventKind::Fault { .. } | EventKind::SnapshotFailed => {
+            tracing::warn!(event = %event.json(), "{event}");
+        }
         _ => tracing::info!(event = %event.json(), "{event}"),
     }
     event

@@ -18,6 +18,7 @@ use raftlab_core::{LogId, Message, NodeId, Span, Standing, Time};
 use raftlab_node::chaos::Delivery;
 use raftlab_node::peers::{Address, AddressBook, HostPort, Peers};
 use raftlab_node::queue::Queue;
+use raftlab_node::quota::DiskId;
 use raftlab_node::traffic::Kind;
 use raftlab_node::wire::{
     Announcement, Codec, DATAGRAM_BYTES_MAX, Dropped, Pieces, Received, VERSION, split,
@@ -45,6 +46,8 @@ pub struct Port {
     is_lossy: AtomicBool,
     /// Addresses that this server advertises.
     pub address: Address,
+    /// Disk of this server's log.
+    disk: DiskId,
     /// Addresses by their source. Locked before `known`.
     pub book: Arc<Mutex<AddressBook>>,
     /// Addresses in use: those that the book prefers, and the sources of datagrams from servers that it lacks.
@@ -69,7 +72,14 @@ enum Datagram {
 
 impl Port {
     /// Returns a port that uses this socket and knows no other server yet.
-    pub fn new(socket: UdpSocket, codec: Codec, mtu: u16, address: Address, shared: Arc<Shared>) -> Port {
+    pub fn new(
+        socket: UdpSocket,
+        codec: Codec,
+        mtu: u16,
+        address: Address,
+        disk: DiskId,
+        shared: Arc<Shared>,
+    ) -> Port {
         let announced = Peers::from_iter([(codec.own(), address.clone())]);
         Port {
             socket,
@@ -77,6 +87,7 @@ impl Port {
             codec,
             mtu,
             address,
+            disk,
             is_lossy: AtomicBool::new(false),
             book: Arc::new(Mutex::new(AddressBook { announced, ..AddressBook::default() })),
             known: KnownPeers::default(),
@@ -171,7 +182,8 @@ impl Port {
         let announcement = Announcement {
             address: self.address.clone(),
             last: LogId::new(status.last_term, status.last),
-            heard: self.announced(),
+            quota: status.own_quota,
+            disk: self.disk,
         };
         if let Some(address) = address
             && let Some(datagram) = self.codec.encode_announcement(to, header, &announcement)
@@ -331,8 +343,7 @@ impl Port {
         match checked {
             Ok(true) => {
                 if let Some(announcement) = &received.announcement {
-                    self.contacts.note_greeting(from, announcement.last, now);
-                    self.note_passed_on(&announcement.heard);
+                    self.contacts.note_greeting(from, announcement.clone(), now);
                 }
                 Some(Input::Message(from, received.message?))
             }
@@ -404,15 +415,6 @@ impl Port {
                 book.relayed.remove(&from);
             }
         });
-    }
-
-    /// Uses the addresses that a peer has heard of for the members that have not announced one to this server.
-    fn note_passed_on(self: &Arc<Port>, heard: &Peers) {
-        let status = self.shared.status();
-        let is_member =
-            |(server, _): &(NodeId, Address)| status.membership.standing(*server) != Standing::NonMember;
-        let of_members: Peers = heard.iter().filter(is_member).collect();
-        self.update_addresses(|book| book.passed_on.extend(&of_members));
     }
 
     /// Logs why datagrams of a server from another cluster are ignored, at most once a minute.

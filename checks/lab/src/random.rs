@@ -2,7 +2,8 @@
 //!
 //! Each cluster has faults for a while, under load. Then everything is repaired, and the cluster must recover. The run is
 //! judged as any other. A failure is shrunk, and written as a scenario file that repeats it exactly.
-//! Each seed also tests the state machine alone: see [`store`].
+//! Each seed also tests the state machine alone: see [`store`]. Some seeds have a second run, in which an operator works on
+//! the cluster.
 
 pub mod store;
 pub mod trial;
@@ -17,6 +18,7 @@ use raftlab_cli::console::{Console, fit, rerun, wrap_list, wrap_words};
 use raftlab_cli::rundir::RunDir;
 use raftlab_model::{HostBug, Weakening};
 use raftlab_runner::simulated::host_bugs::simulated;
+use raftlab_runner::simulated::procedure_bugs::ProcedureBug;
 use raftlab_runner::simulated::spec;
 use raftlab_scenario::Scenario;
 use raftlab_scenario::Time;
@@ -36,7 +38,10 @@ const ONLY_A_SAMPLE: &str = "no violation in this random sample";
 /// One in this many runs is repeated, to make sure that the result is the same.
 const REPEATED: u64 = 20;
 
-/// Number of runs between two progress reports.
+/// Every seed that is a multiple of this has a second run, with procedures of an operator.
+const PROCEDURES_EVERY: u64 = 4;
+
+/// Number of seeds between two progress reports.
 const CHUNK: usize = 64;
 
 /// Arguments of `raftlab random`.
@@ -55,11 +60,16 @@ pub struct RandomArgs {
     #[arg(long)]
     pub no_shrink: bool,
     /// Disable this rule of Raft (or inject this bug) in all servers, and count the seeds until a violation is found;
-    /// `all` tries each in turn; for a single rule, the scenario is saved
+    /// `all` tries each in turn, and `procedures` each bug in an operator's procedures; for a single rule, the scenario
+    /// is saved
     #[arg(long, value_name = "RULE", num_args = 1..)]
     pub without: Option<Vec<String>>,
+    /// Let an operator work on the cluster in every run: backups, restores, moves, new servers and old machines. By
+    /// default, every fourth seed has such a run besides its ordinary one
+    #[arg(long)]
+    pub procedures: bool,
     /// Run one cluster of real processes instead, in real time (a soak test)
-    #[arg(long, value_enum, default_value_t, value_name = "WHERE", conflicts_with_all = ["seeds", "shard", "no_shrink", "without"])]
+    #[arg(long, value_enum, default_value_t, value_name = "WHERE", conflicts_with_all = ["seeds", "shard", "no_shrink", "without", "procedures"])]
     pub on: BackendKind,
     /// With --on: initial number of servers
     #[arg(long, value_name = "N", default_value_t = 3, requires = "on", value_parser = clap::value_parser!(u64).range(3..=7))]
@@ -69,9 +79,17 @@ pub struct RandomArgs {
     pub run: RunOptions,
 }
 
+/// A disabled rule or an injected bug that a search should notice.
+#[derive(Clone, Copy)]
+enum Planted {
+    OfModel(&'static Counterexample),
+    OfProcedure(ProcedureBug),
+}
+
 /// Totals of all runs.
 #[derive(Debug, Default)]
 struct Tally {
+    seeds: u64,
     runs: u64,
     repeated: u64,
     operations: u64,
@@ -79,6 +97,8 @@ struct Tally {
     faults: BTreeMap<String, u64>,
     /// Number of requests that servers handled, by their names in the API.
     requests: BTreeMap<String, u64>,
+    /// Number of an operator's procedures, by their verbs.
+    procedures: BTreeMap<String, u64>,
     /// Number of runs in which each property was checked.
     properties: BTreeMap<String, u64>,
 }
@@ -122,11 +142,16 @@ pub fn random(args: &RandomArgs, common: &Common, console: &Console) -> Result<u
         console.print(&format!("{totals}\n"));
     } else {
         let [faults, requests, checked] = [&tally.faults, &tally.requests, &tally.properties].map(counts);
-        console.print(&format!("{totals}\nfaults  {faults}\nAPI     {requests}\nchecked {checked}\n"));
+        console.print(&format!("{totals}\nfaults  {faults}\nAPI     {requests}\n"));
+        if !tally.procedures.is_empty() {
+            console.print(&format!("ops     {}\n", counts(&tally.procedures)));
+        }
+        console.print(&format!("checked {checked}\n"));
     }
     let (exit, duration) = (verdict.exit(), Time(args.duration));
     console.print(&fit(&format!("VERDICT {verdict}  {reason}   exit {exit}\n")));
     let flags = if flags.is_empty() { flags } else { format!(" --{flags}") };
+    let flags = if args.procedures { format!(" --procedures{flags}") } else { flags };
     console.print(&rerun(&format!("raftlab random --seeds {seeds} --for {duration} --seed {seed}{flags}")));
     Ok(exit)
 }
@@ -136,30 +161,21 @@ pub fn random(args: &RandomArgs, common: &Common, console: &Console) -> Result<u
 fn search(
     args: &RandomArgs,
     first: u64,
-    without: Option<&Counterexample>,
+    without: Option<Planted>,
     progress: impl Fn(&Tally),
 ) -> (Tally, Option<(Plan, Problem)>) {
     let (shard, shards) = args.shard.unwrap_or((1, 1));
     let ours = (0..args.seeds).filter(|at| at % shards == shard - 1);
     let seeds: Vec<u64> = ours.map(|at| first.wrapping_add(at)).collect();
     let play = |seed: &u64| {
-        let mut plan = Plan::simulated(*seed, args.duration);
-        plan.flags.extend(args.run.flags.iter().flat_map(|flag| [" ", flag]));
-        if let Some(Counterexample { name, weakening, .. }) = without {
-            plan.flags.extend([" --without ", name]);
-            // A host with a bug has no guard against lost data, so a loss would violate a property whatever the bug is.
-            // Only one bug is about such a loss.
-            plan.loss.take_if(
-                |_| matches!(weakening, Weakening::HostBug(bug) if *bug != HostBug::WipedServerReturns),
-            );
-        }
+        let mut plans = plans(args, *seed, without);
         if without.is_none()
             && let Err(mismatch) = store::check(*seed)
         {
-            return (Trial::of_store(mismatch), plan, false);
+            return vec![(Trial::of_store(mismatch), plans.remove(0), false)];
         }
         let is_repeated = without.is_none() && seed.is_multiple_of(REPEATED);
-        (Trial::of(&plan, is_repeated), plan, is_repeated)
+        plans.into_iter().map(|plan| (Trial::of(&plan, is_repeated), plan, is_repeated)).collect()
     };
     let mut tally = Tally::default();
     // A disabled rule often shows in the first seeds.
@@ -167,15 +183,47 @@ fn search(
         if tally.runs > 0 {
             progress(&tally);
         }
-        for (trial, plan, is_repeated) in chunk.par_iter().map(play).collect::<Vec<_>>() {
-            // Only a violation detects a disabled rule.
-            let counts = |problem: &Problem| without.is_none() || problem.verdict == Verdict::Violated;
-            if let Some(problem) = tally.add(trial, is_repeated).filter(counts) {
-                return (tally, Some((plan, problem)));
+        for runs in chunk.par_iter().map(play).collect::<Vec<_>>() {
+            tally.seeds += 1;
+            for (trial, plan, is_repeated) in runs {
+                // Only a violation detects a disabled rule.
+                let counts = |problem: &Problem| without.is_none() || problem.verdict == Verdict::Violated;
+                if let Some(problem) = tally.add(trial, is_repeated).filter(counts) {
+                    return (tally, Some((plan, problem)));
+                }
             }
         }
     }
     (tally, None)
+}
+
+/// Returns the plans of a seed. A planted defect is tried only in the kind of run that is made for it.
+fn plans(args: &RandomArgs, seed: u64, without: Option<Planted>) -> Vec<Plan> {
+    let is_operated_seed = seed.is_multiple_of(PROCEDURES_EVERY);
+    let (has_ordinary_run, has_operated_run) = match without {
+        _ if args.procedures => (false, true),
+        None => (true, is_operated_seed),
+        Some(Planted::OfModel(_)) => (true, false),
+        Some(Planted::OfProcedure(_)) => (false, is_operated_seed),
+    };
+    let mut plans = Vec::new();
+    plans.extend(has_ordinary_run.then(|| Plan::simulated(seed, args.duration)));
+    plans.extend(has_operated_run.then(|| Plan::with_procedures(seed, args.duration)));
+
+    for plan in &mut plans {
+        plan.flags.extend(args.run.flags.iter().flat_map(|flag| [" ", flag]));
+        if let Some(planted) = without {
+            plan.flags.extend([" --without ", planted.name()]);
+        }
+        // A host with a bug of the model has no guard against lost data, so a loss would violate a property whatever the
+        // bug is. Only one bug is about such a loss.
+        if let Some(Planted::OfModel(Counterexample { weakening: Weakening::HostBug(bug), .. })) = without
+            && *bug != HostBug::WipedServerReturns
+        {
+            plan.loss = None;
+        }
+    }
+    plans
 }
 
 /// Prints how the store differs from its model. No scenario is involved, so only the seed repeats it.
@@ -211,30 +259,42 @@ fn save(
 /// one, also saves the scenario.
 fn table(names: &[String], args: &RandomArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
     let rows: Vec<_> = if names == ["all"] {
-        gallery::all().filter(|counterexample| counterexample.name != "figure-8").collect()
+        gallery::all()
+            .filter(|counterexample| counterexample.name != "figure-8")
+            .map(Planted::OfModel)
+            .collect()
+    } else if names == ["procedures"] {
+        ProcedureBug::ALL.iter().copied().map(Planted::OfProcedure).collect()
     } else {
-        let simulated = |name: &String| gallery::find(name).and_then(|found| simulated(found).map(|_| found));
-        names.iter().map(simulated).collect::<Result<_, _>>()?
+        names.iter().map(|name| Planted::named(name)).collect::<Result<_, _>>()?
     };
+    let has_no_guard = |planted: &Planted| {
+        matches!(planted, Planted::OfModel(Counterexample { weakening: Weakening::HostBug(_), .. }))
+    };
+    if let Some(planted) = rows.iter().find(|planted| args.procedures && has_no_guard(planted)) {
+        let name = planted.name();
+        return Err(Failure::usage(format!(
+            "hosts without {name} also have no guard against lost data, which procedures need: leave out --procedures"
+        )));
+    }
     let print = |name: &str, seeds: &str, property: &str| {
         console.print(&fit(&format!("{name:30} {seeds:>6}  {property}\n")));
     };
     print("weakening", "seeds", "violated in the simulator");
     let (mut found, mut tried) = (0, 0);
-    for counterexample in &rows {
-        let name = counterexample.name;
-        if simulated(counterexample).is_err() {
+    for planted in &rows {
+        let name = planted.name();
+        if matches!(planted, Planted::OfModel(counterexample) if simulated(counterexample).is_err()) {
             print(name, "–", "not simulated");
             continue;
         }
         tried += 1;
-        let (tally, Some(failed)) = search(args, common.seed.unwrap_or(1), Some(counterexample), |_| {})
-        else {
+        let (tally, Some(failed)) = search(args, common.seed.unwrap_or(1), Some(*planted), |_| {}) else {
             print(name, &format!(">{}", args.seeds), "not found");
             continue;
         };
         found += 1;
-        print(name, &tally.runs.to_string(), &failed.1.property);
+        print(name, &tally.seeds.to_string(), &failed.1.property);
         if rows.len() == 1 {
             save(failed, args, common, console)?;
         }
@@ -244,6 +304,24 @@ fn table(names: &[String], args: &RandomArgs, common: &Common, console: &Console
         "{found} of {tried} weakenings were detected in the simulator, within {seeds} seeds\n"
     ));
     Ok(if found == tried { exit::OK } else { exit::INCOMPLETE })
+}
+
+impl Planted {
+    fn named(name: &str) -> Result<Planted, Failure> {
+        if let Some(bug) = ProcedureBug::named(name) {
+            return Ok(Planted::OfProcedure(bug));
+        }
+        let counterexample = gallery::find(name)?;
+        simulated(counterexample)?;
+        Ok(Planted::OfModel(counterexample))
+    }
+
+    fn name(self) -> &'static str {
+        match self {
+            Planted::OfModel(counterexample) => counterexample.name,
+            Planted::OfProcedure(bug) => bug.name(),
+        }
+    }
 }
 
 impl Tally {
@@ -258,6 +336,9 @@ impl Tally {
         }
         for (request, count) in trial.requests {
             *self.requests.entry(request.into()).or_default() += count;
+        }
+        for (verb, count) in trial.procedures {
+            *self.procedures.entry(verb).or_default() += count;
         }
         for property in trial.properties {
             *self.properties.entry(property.into()).or_default() += 1;

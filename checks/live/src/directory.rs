@@ -3,13 +3,14 @@
 //! | file | contents |
 //! |---|---|
 //! | `record.jsonl` | the [`Record`]: an [`Entry`] in each line, written as it happens |
-//! | `journals/` | the servers' journals |
+//! | `journals/` | the servers' journals; if the run has several clusters, in `cluster-1/` and so on |
 //! | `n1.log`, … | the servers' logs |
 //! | `metrics.prom` | the last metrics of all servers |
 //! | `report.json`, `index.html` | the [`Report`], for programs and for people |
 
+use std::collections::BTreeMap;
 use std::io::{self, BufRead, BufReader, BufWriter, Write};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use fs_err::{self as fs, File};
@@ -136,11 +137,30 @@ pub fn journals(dir: &Path, record: &Record) -> Result<Journals, Failure> {
         )));
     }
     let dir = dir.join(JOURNALS);
+    let clusters = record.clusters().len();
     Ok(match record.setup.system {
         _ if !record.setup.is_recorded => Journals::None,
         Some(_) => Journals::Disks(disk_logs(&dir)?),
+        None if clusters > 1 => {
+            Journals::Clusters((0..clusters).map(|index| of_cluster(&dir, index)).collect())
+        }
         None => Journals::Inputs(journals::Journals::Directory(dir)),
     })
+}
+
+/// Returns the directory for the journals of one of several clusters. `index` counts from 0.
+fn cluster_dir(journals: &Path, index: usize) -> PathBuf {
+    journals.join(format!("cluster-{}", index + 1))
+}
+
+/// Returns the journals of one of several clusters. A cluster that was never started has no directory.
+fn of_cluster(journals: &Path, index: usize) -> journals::Journals {
+    let dir = cluster_dir(journals, index);
+    if dir.exists() {
+        journals::Journals::Directory(dir)
+    } else {
+        journals::Journals::Records(BTreeMap::new())
+    }
 }
 
 /// Reads the writes of another system's servers: `n1.jsonl` and so on. Files of other kinds are skipped.
@@ -181,8 +201,15 @@ pub fn save(dir: &Path, Run { record, journals, metrics, .. }: &Run) -> Result<(
         for server in record.server_names() {
             fs::write(dir.join(format!("{server}.log")), simulated_log(record, &server))?;
         }
-        if let Journals::Inputs(inputs) = journals {
-            inputs.save(&dir.join(JOURNALS), simulated::CLUSTER, replay::options(record).without)?;
+        let without = replay::options(record).without;
+        match journals {
+            Journals::Inputs(inputs) => inputs.save(&dir.join(JOURNALS), simulated::CLUSTER, without)?,
+            Journals::Clusters(all) => {
+                for (index, inputs) in all.iter().enumerate() {
+                    inputs.save(&cluster_dir(&dir.join(JOURNALS), index), simulated::CLUSTER, without)?;
+                }
+            }
+            Journals::None | Journals::Disks(_) => {}
         }
     }
     Ok(())

@@ -41,6 +41,7 @@ use raftlab_node::operation::Outcome;
 use raftlab_node::role::Role;
 use raftlab_runner::backend::{Backend, JoinMode, LogRepair, Pending, Process, Request};
 use raftlab_runner::cluster::Cluster;
+use raftlab_runner::play::procedures::only_simulated;
 use raftlab_runner::record::{Fact, Samples};
 use raftlab_runner::recording::{Listener, Recording};
 use raftlab_runner::{Journals, Setup};
@@ -226,7 +227,7 @@ impl<S: System> Launcher for Live<S> {
     }
 
     fn why_unsupported(&self, scenario: &Scenario, flags: &[String]) -> Option<String> {
-        S::why_unsupported(scenario, flags)
+        scenario.first_procedure().map(only_simulated).or_else(|| S::why_unsupported(scenario, flags))
     }
 
     fn check_machine(&self, scenario: Option<&Scenario>, flags: &[String]) -> Result<(), Failure> {

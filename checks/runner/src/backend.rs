@@ -14,7 +14,7 @@ use raftlab_node::api::{Consistency, StatusDocument};
 use raftlab_node::node::PendingWork;
 use raftlab_node::operation::{Action, Outcome};
 use raftlab_observe::metrics;
-use raftlab_scenario::{Expected, Injection, Load, Proposal};
+use raftlab_scenario::{Expected, Injection, Load, Procedure, Proposal};
 pub use raftlab_sim::JoinMode;
 use raftlab_units::Failure;
 
@@ -84,6 +84,16 @@ pub struct Process {
     pub faults: Vec<String>,
 }
 
+/// The work of an operator on disks and flags.
+pub trait Operator: Sync {
+    /// Carries out a procedure. The servers that it must stop are stopped already.
+    ///
+    /// # Errors
+    ///
+    /// If there is no backup to restore, or a directory gives none.
+    fn carry_out(&self, procedure: &Procedure) -> Result<(), Failure>;
+}
+
 /// A replicated system under test.
 ///
 /// What it observes it writes to the [`Recording`](crate::recording::Recording) of the run.
@@ -101,6 +111,11 @@ pub trait Backend: fmt::Debug + Send + Sync {
     /// Returns why this system may need up to twice the time that a scenario allows for an expectation. `None` if it
     /// must be in time.
     fn explain_delay(&self, _: &Expected) -> Option<String> {
+        None
+    }
+
+    /// Returns the operator of this system, if it has one.
+    fn operator(&self) -> Option<&dyn Operator> {
         None
     }
 

@@ -3,6 +3,7 @@
 pub mod act;
 pub mod expect;
 pub mod members;
+pub mod procedures;
 
 use raftlab_scenario::Command;
 use raftlab_units::Failure;

@@ -9,11 +9,13 @@
 //! | `failovers.rs`, `configurations.rs` | changes of leader, each with its cause; the configurations of the cluster |
 //! | `followed.rs` | consequences of each fault, and results of the run |
 //! | `verdict.rs`, `checks.rs` | the verdict, and the checks behind it |
+//! | `clusters.rs` | backups, and runs with several clusters |
 //! | `excuses.rs` | failures of servers, and the injected faults that explain them |
 //! | `story.rs`, `text.rs` | the page, as a stream of events for the viewer; the same as text |
 
 pub mod analysis;
 mod checks;
+mod clusters;
 pub mod configurations;
 mod excuses;
 pub mod failovers;

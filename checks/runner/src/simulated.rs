@@ -6,6 +6,8 @@
 mod advance;
 mod clients;
 pub mod host_bugs;
+mod operator;
+pub mod procedure_bugs;
 pub mod spec;
 mod workers;
 
@@ -34,8 +36,9 @@ use raftlab_units::{Failure, micros};
 
 use self::advance::Inner;
 use self::clients::Crew;
+pub(crate) use self::workers::PATIENT_TIMEOUT;
 use self::workers::request;
-use crate::backend::{Backend, LogRepair, Pending, Request, Work, ready};
+use crate::backend::{Backend, LogRepair, Operator, Pending, Request, Work, ready};
 use crate::cluster::Cluster;
 use crate::play::play;
 use crate::record::{Fact, Journals, Run, ServerFailure, Setup};
@@ -137,6 +140,9 @@ pub fn cluster(setup: Setup, listener: Listener, limits: Limits) -> Result<Clust
     let settings = spec::settings(&flags)?;
     let simulation = Simulation::new(setup.seed, settings.spec, settings.durations, inputs);
     let mut simulation = host_bugs::weaken(simulation, without);
+    if setup.scenario.as_ref().is_some_and(|scenario| scenario.first_procedure().is_some()) {
+        simulation = simulation.with_operator();
+    }
     simulation.limit_work(limits.steps_max);
     let clock = Arc::clone(simulation.clock());
     let run = Arc::new(Recording::new(setup, Box::new(move || clock.load(Ordering::Relaxed)), listener));
@@ -149,6 +155,7 @@ pub fn cluster(setup: Setup, listener: Listener, limits: Limits) -> Result<Clust
         stops: 0,
         limits,
         recorder,
+        earlier_journals: Vec::new(),
         settings,
     };
     Cluster::new(Arc::clone(&run), Box::new(Simulated { run, inner: Mutex::new(inner) }))
@@ -281,6 +288,10 @@ impl Simulated {
 }
 
 impl Backend for Simulated {
+    fn operator(&self) -> Option<&dyn Operator> {
+        Some(self)
+    }
+
     fn add(&self, server: NodeId, join: JoinMode) -> Result<Option<SocketAddr>, Failure> {
         self.inner().simulation.add(server, join);
         Ok(None)
@@ -470,6 +481,16 @@ impl Backend for Simulated {
             }
         }
         run.add(Fact::Fingerprint(inner.simulation.fingerprint()));
-        Ok(if self.run.setup.is_recorded { Journals::Inputs(inner.recorder.take()) } else { Journals::None })
+
+        if !run.setup.is_recorded {
+            return Ok(Journals::None);
+        }
+        let last = inner.recorder.take();
+        if inner.earlier_journals.is_empty() {
+            return Ok(Journals::Inputs(last));
+        }
+        let mut all = std::mem::take(&mut inner.earlier_journals);
+        all.push(last);
+        Ok(Journals::Clusters(all))
     }
 }

@@ -69,6 +69,10 @@ impl Narrator {
             Fact::Step(step) if *step > 0 => ("", format!("» {}", self.commands.get(*step)?)),
             Fact::Checked(checked) => ("", checked.to_string()),
             Fact::Change(change) => {
+                if change.begins_cluster() {
+                    self.configurations.clear();
+                    self.reported.clear();
+                }
                 let mark = if change.is_harmful() { '✗' } else { '+' };
                 let subject = change.server.map_or("all".into(), |server| server.to_string());
                 return Some((subject, format!("{mark} {change}")));

@@ -8,6 +8,7 @@ mod fired;
 mod measured;
 mod observed;
 mod parts;
+mod procedures;
 mod promotion;
 mod report;
 mod scene;

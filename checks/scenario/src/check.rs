@@ -7,7 +7,7 @@ use raftlab_core::NodeId;
 use raftlab_node::protocol::FLAGS;
 use raftlab_units::suggest::{similar, unknown};
 
-use crate::{Command, Fault, Member, Mistake, Proposal, Step, Target};
+use crate::{Command, Fault, Member, Mistake, Procedure, Proposal, Step, Target};
 
 /// Flags that a scenario may set besides those of the protocol: those of the simulator, raftlab's server, etcd and
 /// hashicorp/raft that name no program, path or address. A list of forbidden flags would miss the next one that etcd adds.
@@ -135,6 +135,7 @@ pub fn servers(steps: &[Step]) -> impl Iterator<Item = (usize, Mistake)> + '_ {
                 ever.extend(initial_voters.iter().chain([server]).copied());
                 None
             }
+            Command::Procedure(procedure) => follow(procedure, &mut now, &mut ever).err(),
             other => {
                 let stranger = named(other).into_iter().find(|server| !now.contains(server));
                 if let Command::Member(Member::Remove(Target::Server(server))) = other {
@@ -148,6 +149,43 @@ pub fn servers(steps: &[Step]) -> impl Iterator<Item = (usize, Mistake)> + '_ {
         };
         mistake.map(|message| (step.line, Mistake::new(1, message)))
     })
+}
+
+/// Changes the servers of the cluster (`now`) and all servers so far (`ever`) as a procedure does. Fails if it names a
+/// wrong server.
+fn follow(
+    procedure: &Procedure,
+    now: &mut BTreeSet<NodeId>,
+    ever: &mut BTreeSet<NodeId>,
+) -> Result<(), String> {
+    let require = |server: &NodeId, what: &str, servers: &BTreeSet<NodeId>| {
+        if servers.contains(server) {
+            return Ok(());
+        }
+        let names: Vec<_> = servers.iter().map(ToString::to_string).collect();
+        Err(unknown(what, &server.to_string(), names.iter().map(String::as_str)))
+    };
+    match procedure {
+        Procedure::Boot(server) | Procedure::Halt(server) if now.contains(server) => {
+            return Err(format!("{server} is in the cluster, and no old machine: use `start` or `stop`"));
+        }
+        Procedure::SaveBackup(server) | Procedure::Boot(server) | Procedure::Halt(server) => {
+            require(server, "server", ever)?;
+        }
+        Procedure::Relocate(servers) => {
+            servers.iter().try_for_each(|server| require(server, "server of this cluster", now))?;
+        }
+        Procedure::NewCluster { absent, .. } => {
+            absent.iter().try_for_each(|server| require(server, "server", ever))?;
+        }
+        Procedure::Restore(_) => {}
+    }
+
+    if let Some(founders) = procedure.founders() {
+        *now = founders.iter().copied().collect();
+        ever.extend(founders);
+    }
+    Ok(())
 }
 
 /// Returns the next unused name: one above the highest.

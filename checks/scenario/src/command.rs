@@ -1,4 +1,4 @@
-//! Commands: the lines of a scenario. Faults and expectations have their own modules.
+//! Commands: the lines of a scenario. Faults, procedures and expectations have their own modules.
 
 use std::fmt;
 use std::time::Duration;
@@ -10,8 +10,9 @@ use raftlab_node::operation::Action;
 use serde::{Deserialize, Serialize};
 
 use crate::fault::FAULTS;
+use crate::procedure::PROCEDURES;
 use crate::words::{Form, Parsed, Time, Words, option};
-use crate::{Expect, Fault, Mistake, SERVERS_MAX, Target};
+use crate::{Expect, Fault, Mistake, Procedure, SERVERS_MAX, Target};
 
 /// Start of the keys that a load uses.
 pub const KEY_PREFIX: &str = "load/";
@@ -61,6 +62,8 @@ pub enum Command {
         /// Name by which `expect` refers to the response.
         name: String,
     },
+    /// Carries out a procedure of an operator.
+    Procedure(Procedure),
     /// Waits until something is true, or fails.
     Expect(Expect),
     /// Declares that this run violates a property on purpose. The run fails if it does not.
@@ -147,7 +150,7 @@ pub enum Member {
     },
 }
 
-/// Forms of all commands except faults.
+/// Forms of all commands except faults and procedures.
 pub const COMMANDS: &[Form<Command>] = &[
     Form(
         "up 3 [SERVER FLAGS…]",
@@ -243,6 +246,14 @@ pub const COMMANDS: &[Form<Command>] = &[
     Form("down", "stops the cluster", |_| Ok(Command::Down)),
 ];
 
+/// The table of forms that has a verb.
+#[derive(Clone, Copy)]
+enum Table {
+    Commands,
+    Faults,
+    Procedures,
+}
+
 impl Command {
     /// Parses a line. Returns `None` if it is empty or a comment.
     ///
@@ -254,13 +265,14 @@ impl Command {
         if words.peek().is_none() {
             return Ok(None);
         }
-        let commands = COMMANDS.iter().map(|form| (form.verb(), false));
-        let commands: Vec<_> = commands.chain(FAULTS.iter().map(|form| (form.verb(), true))).collect();
-        let is_fault = Words::of(line).choice("command", &commands)?;
-        let command = if is_fault {
-            Command::Fault(words.form("fault", FAULTS)?)
-        } else {
-            words.form("command", COMMANDS)?
+        let commands = COMMANDS.iter().map(|form| (form.verb(), Table::Commands));
+        let faults = FAULTS.iter().map(|form| (form.verb(), Table::Faults));
+        let procedures = PROCEDURES.iter().map(|form| (form.verb(), Table::Procedures));
+        let verbs: Vec<_> = commands.chain(faults).chain(procedures).collect();
+        let command = match Words::of(line).choice("command", &verbs)? {
+            Table::Commands => words.form("command", COMMANDS)?,
+            Table::Faults => Command::Fault(words.form("fault", FAULTS)?),
+            Table::Procedures => Command::Procedure(words.form("procedure", PROCEDURES)?),
         };
         words.peek().map_or(Ok(Some(command)), |word| Err(words.wrong(word, "expected here")))
     }
@@ -424,6 +436,7 @@ impl fmt::Display for Command {
             }
             Command::Operate(operate) => operate.fmt(f),
             Command::Backup { name } => write!(f, "backup{}", named(name, BACKUP)),
+            Command::Procedure(procedure) => procedure.fmt(f),
             Command::Expect(expect) => expect.fmt(f),
             Command::Violates(violation) => write!(f, "violates {}", violation.name()),
             Command::Down => f.write_str("down"),

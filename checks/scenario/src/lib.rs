@@ -11,9 +11,9 @@
 //! down
 //! ```
 //!
-//! A [`Command`] is plain data, which a runner carries out. The modules `command`, `fault` and `expect` each hold a type,
-//! the table of its forms, and its formatting. The parser, the help text ([`syntax`]) and the error messages all come from
-//! these tables.
+//! A [`Command`] is plain data, which a runner carries out. The modules `command`, `fault`, `procedure` and `expect` each
+//! hold a type, the table of its forms, and its formatting. The parser, the help text ([`syntax`]) and the error messages all
+//! come from these tables.
 
 mod check;
 mod command;
@@ -23,6 +23,7 @@ mod fault;
 pub mod lesson;
 pub mod library;
 pub mod plan;
+mod procedure;
 mod words;
 
 use std::fmt;
@@ -33,6 +34,7 @@ pub use self::command::{Command, KEY_PREFIX, Load, Measure, Member, Operate, Vio
 pub use self::error::{Mistake, ScenarioError};
 pub use self::expect::{Expect, Expected, ExpectedOutcome};
 pub use self::fault::{DataFault, Fault, Injection, Proposal, Target};
+pub use self::procedure::Procedure;
 pub use self::words::Time;
 
 /// Maximum number of voters.
@@ -61,14 +63,15 @@ pub struct Step {
 /// The usage of a form of the language, such as `kill SERVER`, and its help text.
 pub type Syntax = (&'static str, &'static str);
 
-/// Returns all forms of the language, under their headings: commands, faults, and conditions.
-pub fn syntax() -> [(&'static str, Vec<Syntax>); 3] {
+/// Returns all forms of the language, under their headings: commands, faults, procedures, and conditions.
+pub fn syntax() -> [(&'static str, Vec<Syntax>); 4] {
     fn help<T>(forms: &[words::Form<T>]) -> Vec<Syntax> {
         forms.iter().map(|form| (form.0, form.1)).collect()
     }
     [
         ("Commands", help(command::COMMANDS)),
         ("Faults", help(fault::FAULTS)),
+        ("Procedures of an operator, only in the simulator", help(procedure::PROCEDURES)),
         ("Conditions of `expect`", help(expect::CONDITIONS)),
     ]
 }
@@ -145,6 +148,14 @@ impl Scenario {
         self.steps
             .iter()
             .find_map(|step| if let Command::Seed(seed) = step.command { Some(seed) } else { None })
+    }
+
+    /// Returns the first procedure of an operator, if the scenario has one.
+    pub fn first_procedure(&self) -> Option<&Procedure> {
+        self.steps.iter().find_map(|step| match &step.command {
+            Command::Procedure(procedure) => Some(procedure),
+            _ => None,
+        })
     }
 
     /// Returns the properties that the run violates on purpose.

@@ -5,6 +5,7 @@
 
 mod ending;
 mod faults;
+mod procedures;
 mod random;
 mod requests;
 
@@ -16,6 +17,7 @@ use raftlab_node::wal::Damage;
 pub use self::ending::{Check, LIVENESS, LargeCheck};
 use self::ending::{LARGE_FLAGS, lost_by};
 use self::faults::Faults;
+pub use self::procedures::Task;
 use self::random::Random;
 use crate::{Command, DataFault, Fault, Load, Proposal, Scenario, Target, Time};
 
@@ -51,6 +53,8 @@ pub struct Plan {
     pub check: Option<Check>,
     /// Loss of one server's data that the cluster must withstand at the very end, if any.
     pub loss: Option<DataFault>,
+    /// Work of an operator after the recovery. Only [`Plan::with_procedures`] draws any.
+    pub tasks: Vec<Task>,
     /// Initial number of servers.
     pub servers: u64,
     /// Election timeout in the flags.
@@ -137,6 +141,7 @@ impl Plan {
             requests,
             check,
             loss,
+            tasks: Vec::new(),
             servers,
             election,
             load,
@@ -158,6 +163,7 @@ impl Plan {
             requests: Vec::new(),
             check: None,
             loss: None,
+            tasks: Vec::new(),
             servers,
             election,
             load,

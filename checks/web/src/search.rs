@@ -171,6 +171,11 @@ fn on_stage(scenario: &str, setup: Setup, cancel: &Cancel) -> Result<Setup, Refu
         running.extend(cluster.running());
         cluster.finish()
     })?;
+    if matches!(run.journals, Journals::Clusters(_)) {
+        return Err(Refused::new(
+            "a search cannot start from a cluster that `restore` or `new-cluster` has begun",
+        ));
+    }
     let Journals::Inputs(inputs) = run.journals else { return Ok(setup) };
     let options = replay::options(&run.record);
     let mut servers = journals::last_servers(&inputs, &options, &running).map_err(Refused::new)?;

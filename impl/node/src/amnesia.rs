@@ -56,7 +56,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use raftlab_core::{Body, NodeId, Span, Time, Timing};
+use raftlab_core::{Body, LogId, NodeId, Span, Time, Timing};
 use serde::{Deserialize, Serialize};
 
 use crate::disk::Disk;
@@ -332,10 +332,20 @@ impl AmnesiaGuard {
     /// Returns whether a datagram comes from another cluster, or from one that this server has no reason to trust. Such
     /// a datagram must have no effect at all.
     pub fn is_from_stranger(&self, received: &Received) -> bool {
+        let body = received.message.as_ref().map(|message| &message.body);
+        let is_unknown = !self.members.contains(&received.from) && !self.trusted.contains(&received.from);
+
+        // Only an initial member campaigns with an empty log, and ours are not unknown.
+        if let Some(Body::RequestVote { last: LogId::ZERO, .. } | Body::PreVote { last: LogId::ZERO }) = body
+            && is_unknown
+        {
+            return true;
+        }
+
         let Some(theirs) = received.header.claims.founding_id else { return false };
         match self.known.founding_id {
             Some(ours) => ours != theirs,
-            None => !self.members.contains(&received.from) && !self.trusted.contains(&received.from),
+            None => is_unknown,
         }
     }
 

@@ -45,6 +45,8 @@ mod key;
 mod pieces;
 mod round_trip;
 
+use std::net::SocketAddr;
+
 use postcard::ser_flavors::Size;
 use raftlab_core::{Limits, LogId, Message, NodeId};
 use serde::{Deserialize, Serialize};
@@ -144,6 +146,11 @@ pub struct Announcement {
     pub quota: Quota,
     /// File system of its log.
     pub disk: DiskId,
+    /// Leader that it follows, and where it reaches that leader. A receiver without a leader greets it there.
+    ///
+    /// Otherwise a server that has moved could be left out for good: the leader knows only its old address, and it may
+    /// know no address of a leader that joined later.
+    pub leader: Option<(NodeId, SocketAddr)>,
 }
 
 /// Reason why a datagram was dropped.

@@ -161,6 +161,7 @@ fn an_announcement_survives_the_wire() {
     let announcement = Announcement {
         address,
         last: LogId::ZERO,
+        leader: None,
         quota: Quota::MIN,
         disk: DiskId { boot: u128::MAX, device: 7 },
     };

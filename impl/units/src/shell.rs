@@ -60,7 +60,7 @@ impl ShellCommand {
             match lines.last_mut() {
                 None => lines.push(format!("    {piece}")),
                 Some(line) if line.len() + piece.len() + "  \\".len() <= COLUMNS => {
-                    *line = format!("{line} {piece}")
+                    *line = format!("{line} {piece}");
                 }
                 Some(_) => lines.push(format!("        {piece}")),
             }

@@ -131,6 +131,8 @@ struct Client {
     session: Option<(SessionId, u64)>,
     /// Number of requests for a session that this client has sent.
     opens_sent: usize,
+    /// True if its session may be one of an earlier cluster.
+    has_changed_cluster: bool,
     in_progress: Option<InProgress>,
     options: ClientOptions,
 }
@@ -207,6 +209,14 @@ impl Clients {
         id
     }
 
+    /// Lets all clients use these servers of a new cluster. They keep their sessions, and go on with their requests.
+    pub fn move_to_cluster(&mut self, servers: &[NodeId]) {
+        self.servers = servers.to_vec();
+        for client in self.all.values_mut() {
+            client.has_changed_cluster = true;
+        }
+    }
+
     /// Returns whether the client is waiting for a response.
     pub fn is_busy(&self, client: ClientId) -> bool {
         self.all.get(&client).is_some_and(|client| client.in_progress.is_some())
@@ -244,7 +254,8 @@ impl Clients {
     /// Returns a sentence that says why the protocol cannot give this reply.
     pub fn check(&self, client: ClientId, attempt: u64, result: &AttemptResult) -> Result<(), String> {
         let AttemptResult::Reply(Reply::Done(entry, applied)) = result else { return Ok(()) };
-        let in_progress = self.all.get(&client).and_then(|client| client.in_progress.as_ref());
+        let Some(client) = self.all.get(&client) else { return Ok(()) };
+        let in_progress = client.in_progress.as_ref();
         let Some(request) = in_progress.filter(|request| request.attempt == attempt) else { return Ok(()) };
         let opens_sent = || self.all.values().map(|client| client.opens_sent).sum::<usize>();
 
@@ -253,7 +264,7 @@ impl Clients {
             Applied::Done { is_repeated: true, .. } if request.times_sent <= 1 => {
                 "counts as repeated, but its client sent it only once"
             }
-            Applied::Expired if opens_sent() <= self.sessions_max.get() => {
+            Applied::Expired if !client.has_changed_cluster && opens_sent() <= self.sessions_max.get() => {
                 "found its session expired, but the table of sessions was never full"
             }
             _ => return Ok(()),
@@ -361,6 +372,7 @@ impl Client {
         let (last_failure, may_be_done, leader) = match result {
             AttemptResult::Reply(Reply::Done(_, Applied::Opened(session))) => {
                 self.session = Some((*session, 0));
+                self.has_changed_cluster = false;
                 return self.ask(servers, now);
             }
             AttemptResult::Reply(Reply::Done(_, Applied::Expired)) => {

@@ -6,10 +6,11 @@
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
-use raftlab_core::{Batch, Config, ConfigError, Durable, Entry, Index, NodeId, Time, Write};
+use raftlab_core::{Batch, Config, ConfigError, Durable, Entry, Index, LogId, NodeId, Time, Write};
 use raftlab_node::amnesia::{Amnesia, AmnesiaGuard, GuardError};
+use raftlab_node::backup;
 use raftlab_node::disk::{Disk, Fault, MemoryDisk};
-use raftlab_node::kv::{RestoreError, Store};
+use raftlab_node::kv::{FoundingId, RestoreError, Store};
 use raftlab_node::node::{Node, NodeInput, NodeLimits, Observer, Output, Settings};
 use raftlab_node::peers::Peers;
 use raftlab_node::snapshots::{self, JobError, Snapshots};
@@ -60,6 +61,10 @@ pub struct HostSettings {
     pub sessions_max: NonZeroUsize,
     /// Servers whose addresses the server is started with.
     pub listed: Vec<NodeId>,
+    /// Token of the cluster, unless it is the default one.
+    pub token: Option<String>,
+    /// Founding id that the server proposes if it leads a cluster without one. With `None`, it proposes none.
+    pub founding_id: Option<FoundingId>,
 }
 
 /// An error that prevents a server from starting.
@@ -80,6 +85,9 @@ pub enum StartError {
     /// The log's first write failed, or the log was refused before.
     #[error(transparent)]
     Guard(#[from] GuardError),
+    /// The server is an initial member of a restored cluster, but its log does not have the backup.
+    #[error("{0} belongs to a restored cluster, but its log does not have the backup")]
+    NoBackup(NodeId),
     /// The server cannot start while its disk is stalled.
     #[error("{0} cannot start because its disk is stalled; heal the disk first")]
     Stalls(NodeId),
@@ -116,8 +124,11 @@ impl Host {
         now: Time,
         observer: impl FnOnce() -> Option<Box<dyn Observer>>,
     ) -> Result<Host, StartError> {
-        let HostSettings { node: settings, limits, sessions_max, listed } = settings;
+        let HostSettings { node: settings, limits, sessions_max, listed, token, founding_id } = settings;
         let mut opened = Wal::open(disk.clone(), identity, segment_bytes)?;
+        if token.is_some_and(|token| backup::is_missing(&token, &config, &opened.durable)) {
+            return Err(StartError::NoBackup(identity.server));
+        }
         let amnesia = AmnesiaGuard::start(&mut opened.wal, incarnation, listed, settings.timing)?;
         let store = match opened.durable.snapshot.as_deref() {
             None => Store::new(sessions_max, Peers::default()),
@@ -125,8 +136,11 @@ impl Host {
         };
         let log_bytes = opened.durable.log.entries().iter().map(Entry::size).sum();
         let first_files = disk.names().map_or(0, |names| names.len() as u64);
-        let node =
+        let mut node =
             Node::recover(config, opened.durable, store, settings, now, observer()).with_limits(limits);
+        if let Some(candidate) = founding_id {
+            node = node.with_founding_id(candidate);
+        }
         let snapshots = Snapshots::new(disk.clone());
         let log = (identity, segment_bytes);
         Ok(Host {
@@ -154,6 +168,12 @@ impl Host {
     /// Returns the disk.
     pub fn disk(&self) -> &MemoryDisk {
         &self.disk
+    }
+
+    /// Returns whether the disk has this committed entry, in the log or in a snapshot.
+    pub(crate) fn has_synced(&self, entry: LogId) -> bool {
+        let log = &self.wal.durable().log;
+        entry.index <= log.base().index || log.contains(entry)
     }
 
     /// Takes the node's output with at most `applied_max` applied entries, and starts to write its batch, if it has one.

@@ -47,6 +47,41 @@ pub trait HostBugs: fmt::Debug + Send + Sync {
         false
     }
 
+    /// Returns whether servers accept members with whatever data they have, once a majority has lost its disks.
+    fn forgets_peers_after_lost_majority(&self) -> bool {
+        false
+    }
+
+    /// Returns whether the host never tells its guard the founding id.
+    fn hides_founding_id(&self) -> bool {
+        false
+    }
+
+    /// Returns whether the host tells its guard that the sender of each datagram is a member.
+    fn takes_senders_for_members(&self) -> bool {
+        false
+    }
+
+    /// Returns whether a server that has lost data exits without saving the proof.
+    fn forgets_refusal(&self) -> bool {
+        false
+    }
+
+    /// Returns whether an initial member of a restored cluster starts although its log lacks the backup.
+    fn starts_without_backup(&self) -> bool {
+        false
+    }
+
+    /// Returns whether a restored cluster takes the founding id of its backup, and so the same session ids.
+    fn reuses_session_ids(&self) -> bool {
+        false
+    }
+
+    /// Returns whether addresses in the log count more than those in flags and greetings.
+    fn prefers_logged_addresses(&self) -> bool {
+        false
+    }
+
     /// Returns whether the host reads the clock before it waits for the next event, instead of after.
     fn reads_clock_too_early(&self) -> bool {
         false

@@ -17,7 +17,7 @@ use raftlab_node::disk::MemoryDisk;
 use raftlab_node::event::EventKind;
 use raftlab_node::kv::Store;
 use raftlab_node::node::{NodeInput, Output, PendingWork, Reply, Request};
-use raftlab_node::peers::Peers;
+use raftlab_node::peers::{Address, HostPort};
 use raftlab_node::snapshots::{self, Done, Job, SnapshotInput};
 use raftlab_node::status::Status;
 use raftlab_node::syncs::SyncDurations;
@@ -35,7 +35,7 @@ use crate::client::ClientId;
 use crate::host::{EndError, Host};
 use crate::host_bugs::HostBugs;
 use crate::physics::Durations;
-use crate::server::address_of;
+use crate::routes::Routes;
 use crate::tickets::{Tickets, operation_name};
 use crate::violation::Violation;
 
@@ -49,8 +49,14 @@ pub struct Incarnation {
     pub host: Host,
     /// Time at which the process started, on the simulator's clock, not the server's own.
     pub began: Time,
-    /// Addresses from the start of the process, and of the servers that it has heard from.
-    known: Peers,
+    /// Addresses of the other servers.
+    pub routes: Routes,
+    /// True if the server announces and logs its address, as real ones do.
+    pub announces: bool,
+    /// Time at which all members are next told that address.
+    announce_at: Time,
+    /// True if a host bug lets the datagrams of members bypass the guard against lost data.
+    pub trusts_members: bool,
     inbox: VecDeque<Input>,
     tickets: Tickets,
     /// True if the process has begun a transfer of its snapshot after a fault damaged that file.
@@ -145,10 +151,10 @@ pub struct Outgoing {
 }
 
 impl Incarnation {
-    /// Starts an incarnation that knows the addresses of `peers`.
+    /// Starts an incarnation that knows the addresses in `routes`.
     pub fn begin(
         host: Host,
-        peers: Peers,
+        routes: Routes,
         compaction: Option<Compaction>,
         (now, local): (Time, Time),
         bugs: Arc<dyn HostBugs>,
@@ -157,7 +163,10 @@ impl Incarnation {
             status: Status::of(&host.node),
             host: host.with_host_bugs(Arc::clone(&bugs)),
             began: now,
-            known: peers,
+            routes,
+            announces: false,
+            announce_at: now,
+            trusts_members: false,
             inbox: VecDeque::new(),
             tickets: Tickets::default(),
             has_begun_damaged_transfer: false,
@@ -178,11 +187,6 @@ impl Incarnation {
             replaces: None,
             out: Outgoing::default(),
         }
-    }
-
-    /// Returns whether the process knows the address of a server.
-    pub fn knows(&self, server: NodeId) -> bool {
-        self.known.get(server).is_some() || self.host.node.store().peers().get(server).is_some()
     }
 
     /// Returns the number of waiting clients and inputs.
@@ -219,13 +223,56 @@ impl Incarnation {
         Ok(())
     }
 
-    /// Checks the claims of a datagram. Returns the input for the core, if there is one.
-    pub fn accept(&mut self, received: Received, local: Time) -> Option<Input> {
+    /// Returns the server to greet because of a peer's greeting, and the address to use.
+    pub fn prompted_greeting(&self, received: &Received) -> Option<(NodeId, HostPort)> {
+        let announcement = received.announcement.as_ref()?;
+        let guard = &self.host.amnesia;
+        let is_believed = !guard.is_from_stranger(received) && guard.is_from_intact_log(received);
+        if self.paused_until.is_some() || !is_believed {
+            return None;
+        }
+
+        // A peer that has moved before it learned the founding id gets that at its new address.
+        let announced = &announcement.address.peer;
+        let has_moved = self.routes.get(received.from).is_some_and(|route| route.peer != *announced);
+        if has_moved && self.is_from_outside(received) {
+            return Some((received.from, announced.clone()));
+        }
+
+        let (leader, address) = announcement.leader?;
+        let raft = self.host.node.raft();
+        (raft.leader().is_none() && leader != raft.id()).then(|| (leader, address.into()))
+    }
+
+    /// Returns whether the sender of a datagram has yet to learn the founding id that this server knows.
+    fn is_from_outside(&self, received: &Received) -> bool {
+        self.host.amnesia.founding_id().is_some() && received.header.claims.founding_id.is_none()
+    }
+
+    /// Checks the claims of a datagram that comes from `source`. Returns the input for the core, if there is one.
+    pub fn accept(&mut self, received: Received, source: &Address, local: Time) -> Option<Input> {
         let from = received.from;
-        self.known.insert(from, address_of(from));
-        self.host.amnesia.note_sender(&received, local);
-        let checked =
-            if self.bugs.trusts_disks() { Ok(true) } else { self.host.amnesia.receive(&received, local) };
+        let is_member = || self.host.node.raft().peers().any(|peer| peer == from);
+        let is_trusted = self.bugs.trusts_disks() || (self.trusts_members && is_member());
+        let is_outside = self.is_from_outside(&received);
+        let guard = &mut self.host.amnesia;
+        if self.bugs.takes_senders_for_members() {
+            guard.greetings(self.host.node.raft().peers().chain([from]), local);
+        }
+        guard.note_sender(&received, local);
+        if !is_trusted && guard.is_from_stranger(&received) {
+            return None;
+        }
+
+        self.routes.note_source(from, source);
+        if let Some(announcement) = &received.announcement
+            && !is_outside
+            && guard.is_from_intact_log(&received)
+        {
+            self.routes.note_announced(from, announcement.address.clone());
+        }
+
+        let checked = if is_trusted { Ok(true) } else { guard.receive(&received, local) };
         match checked {
             Ok(is_intact) => Some(Input::Node(receive(from, received.message.filter(|_| is_intact)?))),
             Err(proof) => Some(Input::Amnesia(proof)),
@@ -264,15 +311,35 @@ impl Incarnation {
         if let Err(error) = self.process((now, taken), disk, rng) {
             return Outgoing { ended: Some(error), ..mem::take(&mut self.out) };
         }
+        let store = self.host.node.store();
+        self.routes.note_logged(store.peers());
+        if let Some(founding_id) = store.founding_id().filter(|_| !self.bugs.hides_founding_id()) {
+            self.host.amnesia.set_founding_id(founding_id);
+        }
         if self.takes_input() && !self.bugs.trusts_disks() && !self.host.node.raft().is_removed() {
-            self.out.greetings = self.host.amnesia.greetings(self.host.node.raft().peers(), local);
-            self.out.greetings.retain(|peer| self.out.messages.iter().all(|(to, _)| to != peer));
+            self.out.greetings = self.greetings(now, local);
         }
         if self.status.is_outdated(&self.host.node) {
             let before = mem::replace(&mut self.status, Status::of(&self.host.node));
             self.out.events = before.changes(&self.status);
         }
         mem::take(&mut self.out)
+    }
+
+    /// Returns the servers to greet after this turn.
+    fn greetings(&mut self, now: Time, local: Time) -> Vec<NodeId> {
+        let node = &self.host.node;
+        let mut greetings = self.host.amnesia.greetings(node.raft().peers(), local);
+        greetings.retain(|peer| self.out.messages.iter().all(|(to, _)| to != peer));
+
+        // Messages usually take the place of greetings. But only a greeting has the address, which a member may lack.
+        if self.announces && self.announce_at <= now {
+            self.announce_at = now.after(node.timing().election());
+            greetings.extend(node.raft().peers());
+            greetings.sort();
+            greetings.dedup();
+        }
+        greetings
     }
 
     fn process(
@@ -310,6 +377,9 @@ impl Incarnation {
             let last = self.host.node.raft().log().last();
             self.host.node.wake(local);
             self.tickets.note_promotion(last, self.host.node.raft());
+            if self.announces {
+                self.host.node.record_addresses(local, self.routes.announced());
+            }
         }
         loop {
             let applied_max =
@@ -374,7 +444,9 @@ impl Incarnation {
         let raft = self.host.node.raft();
         Ok(match input {
             Input::Amnesia(proof) => {
-                self.host.save_refusal();
+                if !self.bugs.forgets_refusal() {
+                    self.host.save_refusal();
+                }
                 return Err(proof);
             }
             Input::Node(NodeInput::Core(CoreInput::Receive { from, mut message })) => {

@@ -39,9 +39,10 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | [`simulation`] | servers, links, clients and virtual time; fault injection |
+//! | [`simulation`] | servers, links, clients and virtual time; fault injection; procedures of an operator |
 //! | [`server`] | one server: its process, disk, clock and links |
 //! | `incarnation` | one run of that process: its inbox, its core, and the write in progress |
+//! | `routes` | the addresses that it knows |
 //! | [`host`] | node, log and disk without a schedule |
 //! | [`client`] | clients that retry, as the real client library does |
 //! | [`tickets`], `violation` | the replies that a request can get, and what is reported otherwise |
@@ -62,6 +63,7 @@ pub mod host;
 pub mod host_bugs;
 mod incarnation;
 pub mod physics;
+mod routes;
 pub mod server;
 pub mod simulation;
 pub mod tickets;
@@ -73,6 +75,6 @@ pub use self::host::Host;
 pub use self::host_bugs::{HostBugs, NoBugs};
 pub use self::physics::{Bandwidth, Durations, Latency};
 pub use self::server::{JoinMode, Refusal, Spec};
-pub use self::simulation::Simulation;
+pub use self::simulation::{Backup, Simulation};
 pub use self::violation::Violation;
 pub use self::watch::{NoObserver, SimulationObserver};

@@ -10,16 +10,19 @@ use raftlab_core::{
 use raftlab_node::amnesia::GuardError;
 use raftlab_node::chaos::{DiskFault, Fault, FaultCounters, Links};
 use raftlab_node::clock::{Clock, TRUE_RATE_PPM};
-use raftlab_node::disk::{self, MemoryDisk};
+use raftlab_node::disk::{self, Disk, MemoryDisk};
 use raftlab_node::event::EventKind;
+use raftlab_node::kv::FoundingId;
 use raftlab_node::metrics::Metrics;
 use raftlab_node::node::{Node, NodeLimits, Observer, PendingWork, Settings};
 use raftlab_node::peers::{Address, Peers};
+use raftlab_node::quota::DiskId;
 use raftlab_node::snapshots::JobError;
 use raftlab_node::status::Status;
 use raftlab_node::syncs::SyncDurations;
 use raftlab_node::traffic::Traffic;
 use raftlab_node::wal::{Damage, Identity, Wal};
+use raftlab_node::wire::{Announcement, cluster_id};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::RngCore;
 
@@ -27,8 +30,9 @@ use crate::host::{EndError, Host, HostSettings, StartError};
 use crate::host_bugs::HostBugs;
 use crate::incarnation::{DiskCondition, Incarnation, Input, Outgoing};
 use crate::physics::Durations;
+use crate::routes::Routes;
 
-/// Id of the cluster. A simulation has only one.
+/// Id of every cluster with the default token.
 pub const CLUSTER: u128 = 1;
 
 /// Maximum number of entries that a log loses when a host bug truncates it at a corrupt entry.
@@ -74,6 +78,19 @@ pub enum Refusal {
     DamagedLog,
     /// Its disk was replaced, and a peer proved that it has lost data.
     Amnesia,
+    /// Its disk was replaced, and lacks the backup that its cluster was restored from.
+    NoBackup,
+}
+
+/// The cluster that a server was set up for.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ClusterFlags {
+    /// Number of the cluster in its simulation, from 0. Servers do not know it.
+    pub number: usize,
+    /// Token, unless it is the default one.
+    pub token: Option<String>,
+    /// Founding id that a host bug proposes instead of a random one.
+    pub founding_id: Option<FoundingId>,
 }
 
 /// Injected faults that entitle a server to refuse to run.
@@ -90,10 +107,21 @@ pub struct Server {
     pub id: NodeId,
     /// Way in which the server becomes a member, from its next start on.
     pub join_mode: JoinMode,
+    pub(crate) cluster: ClusterFlags,
+    /// True if the server founds its cluster and announces its address, as real ones do.
+    pub(crate) has_operator: bool,
+    /// Address at which the server listens.
+    pub(crate) address: Address,
     /// Addresses that the server is started with. It learns others from the log, and from datagrams.
     pub(crate) peers: Peers,
     /// Contents of the disk.
     pub(crate) disk: MemoryDisk,
+    /// True if the disk was last replaced by an empty one.
+    pub(crate) is_wiped: bool,
+    /// Last time at which the disk had everything that the cluster had committed. Only kept with an operator.
+    pub(crate) log_complete_until: Time,
+    /// The same for the store of the running process.
+    pub(crate) store_complete_until: Time,
     /// Last copy of the disk, and whether a fault had damaged its log.
     pub(crate) copy: Option<(MemoryDisk, bool)>,
     /// Faults injected into the disk.
@@ -128,10 +156,15 @@ pub struct Server {
     pub(crate) incarnation: Option<Incarnation>,
 }
 
-/// Returns the address of a server: 10.0.0.4:7001 for n4.
+/// Returns the first address of a server: 10.0.0.4:7001 for n4.
 pub fn address_of(id: NodeId) -> Address {
+    address_at(id, 0)
+}
+
+/// Returns the address of a server in a network: 10.2.0.4:7001 for n4 in network 2.
+pub(crate) fn address_at(id: NodeId, network: u8) -> Address {
     let [.., high, low] = id.0.to_be_bytes();
-    Address { peer: SocketAddr::from(([10, 0, high, low], 7001)).into(), http: None }
+    Address { peer: SocketAddr::from(([10, network, high, low], 7001)).into(), http: None }
 }
 
 impl Server {
@@ -139,8 +172,14 @@ impl Server {
         Server {
             id,
             join_mode,
+            cluster: ClusterFlags::default(),
+            has_operator: false,
+            address: address_of(id),
             peers: Peers::default(),
             disk: MemoryDisk::default(),
+            is_wiped: false,
+            log_complete_until: Time(0),
+            store_complete_until: Time(0),
             disk_fault: DiskFault::default(),
             clock: Clock::default(),
             links: Links::new(seed),
@@ -176,9 +215,29 @@ impl Server {
         self.incarnation.as_ref().is_some_and(|incarnation| incarnation.paused_until.is_none())
     }
 
-    /// Returns whether the process knows the address of another server.
-    pub(crate) fn knows(&self, peer: NodeId) -> bool {
-        self.incarnation.as_ref().is_some_and(|incarnation| incarnation.knows(peer))
+    /// Returns the address that the process has for another server, if any.
+    pub(crate) fn route_to(&self, peer: NodeId) -> Option<Address> {
+        self.incarnation.as_ref()?.routes.get(peer)
+    }
+
+    /// Returns what the process says of itself in a greeting, if anything.
+    pub(crate) fn announcement(&self) -> Option<Announcement> {
+        let node = self.node().filter(|_| self.has_operator)?;
+        let raft = node.raft();
+        let followed = raft.leader().filter(|leader| *leader != self.id);
+        let leader = followed.and_then(|leader| Some((leader, self.route_to(leader)?.peer.socket_addr()?)));
+        Some(Announcement {
+            address: self.address.clone(),
+            last: raft.log().last(),
+            leader,
+            quota: node.own_quota(),
+            disk: DiskId::default(),
+        })
+    }
+
+    /// Returns the owner of the server's log.
+    pub(crate) fn identity(&self) -> Identity {
+        Identity { cluster: self.cluster.token.as_deref().map_or(CLUSTER, cluster_id), server: self.id }
     }
 
     /// Returns the metrics of the server, or `None` if it is down or paused.
@@ -186,7 +245,7 @@ impl Server {
         let node = self.node().filter(|_| self.answers())?;
         Some(Metrics {
             status: Arc::new(Status::of(node)),
-            cluster: CLUSTER,
+            cluster: self.identity().cluster,
             pid: None,
             now_us: now.0,
             started_us: self.incarnation.as_ref().map_or(0, |incarnation| incarnation.began.0),
@@ -232,7 +291,6 @@ impl Server {
             self.fired.increment(Fault::DiskStall);
             return Err(StartError::Stalls(self.id));
         }
-        let identity = Identity { cluster: CLUSTER, server: self.id };
         let node = Settings {
             timing: spec.timing,
             seed: rng.next_u64(),
@@ -241,21 +299,32 @@ impl Server {
         };
         let mut peers = self.peers.clone();
         if let JoinMode::InitialVoters(voters) = &self.join_mode {
-            for voter in voters {
+            for voter in voters.iter().filter(|voter| self.peers.get(**voter).is_none()) {
                 peers.insert(*voter, address_of(*voter));
             }
         }
-        let listed = peers.names().collect();
-        let settings =
-            HostSettings { node, limits: spec.node_limits, sessions_max: spec.sessions_max, listed };
-        let (log, local) = ((identity, spec.segment_bytes), self.clock.now(now));
+        let candidate = self.has_operator.then(|| FoundingId(rng.next_u64()));
+        let settings = HostSettings {
+            node,
+            limits: spec.node_limits,
+            sessions_max: spec.sessions_max,
+            listed: peers.names().collect(),
+            token: self.cluster.token.clone().filter(|_| !self.bugs.starts_without_backup()),
+            founding_id: self.cluster.founding_id.or(candidate),
+        };
+        let (log, local) = ((self.identity(), spec.segment_bytes), self.clock.now(now));
         if self.bugs.erases_rejected_log() && Wal::open(self.disk.clone(), log.0, log.1).is_err() {
             self.disk = MemoryDisk::default();
         }
         let host =
             Host::start(self.disk.clone(), log, self.incarnations + 1, config, settings, local, observer)?;
-        self.incarnation =
-            Some(Incarnation::begin(host, peers, spec.compaction, (now, local), Arc::clone(&self.bugs)));
+
+        let routes = Routes::new(self.id, self.address.clone(), peers, self.bugs.prefers_logged_addresses());
+        let mut incarnation =
+            Incarnation::begin(host, routes, spec.compaction, (now, local), Arc::clone(&self.bugs));
+        incarnation.announces = self.has_operator;
+        self.incarnation = Some(incarnation);
+        self.store_complete_until = Time(0);
         self.incarnations += 1;
         Ok(())
     }
@@ -265,7 +334,7 @@ impl Server {
         let disk = self.disk.process_exit();
         disk.inject_fault(1 + u64::from(rng.next_u32() % RECOVERY_OPERATIONS_MAX), disk::Fault::Killed);
         // The next start reports what is wrong with the log.
-        let _ = Wal::open(disk.clone(), Identity { cluster: CLUSTER, server: self.id }, segment_bytes);
+        let _ = Wal::open(disk.clone(), self.identity(), segment_bytes);
         let has_power = rng.next_u32() & 1 == 0;
         self.disk = if has_power { disk.process_exit() } else { disk.crash(|| rng.next_u32() & 1 == 0) };
     }
@@ -281,6 +350,9 @@ impl Server {
             }
             Some(StartError::Guard(GuardError::Refused(_))) if self.excuses.disk_is_replaced => {
                 self.refusal = Some(Refusal::Amnesia);
+            }
+            Some(StartError::NoBackup(_)) if self.excuses.disk_is_replaced => {
+                self.refusal = Some(Refusal::NoBackup);
             }
             Some(error) => {
                 self.failure.get_or_insert_with(|| format!("{} did not start: {error}", self.id));
@@ -309,8 +381,20 @@ impl Server {
 
     /// Replaces the disk of a stopped server.
     pub(crate) fn replace_disk(&mut self, disk: MemoryDisk, log_is_damaged: bool) {
+        self.is_wiped = disk.names().is_ok_and(|names| names.is_empty());
         self.disk = disk;
+        self.log_complete_until = Time(0);
         self.excuses = Excuses { disk_is_replaced: true, log_is_damaged };
+    }
+
+    /// Gives a stopped server an empty disk for a new cluster. What happened to the old one excuses nothing any more.
+    pub(crate) fn reinstall(&mut self) {
+        self.disk = MemoryDisk::default();
+        self.is_wiped = false;
+        self.log_complete_until = Time(0);
+        self.copy = None;
+        self.refusal = None;
+        self.excuses = Excuses::default();
     }
 
     /// Damages the log of a stopped server. Returns the file and the offset, or `None` if there is no log. If a host
@@ -325,6 +409,7 @@ impl Server {
             return self.truncate(segment_bytes, rng);
         }
         self.disk = self.disk.crash(|| true);
+        self.log_complete_until = Time(0);
         let place = damage.inject(&self.disk, usize::try_from(rng.next_u32()).unwrap_or(0)).ok()??;
         self.excuses.log_is_damaged = true;
         Some(place)
@@ -349,8 +434,7 @@ impl Server {
     /// for an interrupted write. Returns the index of the first lost entry with an explanation, or `None` if no entry
     /// is lost.
     fn truncate(&mut self, segment_bytes: u64, rng: &mut ChaCha8Rng) -> Option<(String, usize)> {
-        let identity = Identity { cluster: CLUSTER, server: self.id };
-        let mut wal = Wal::open(self.disk.clone(), identity, segment_bytes).ok()?.wal;
+        let mut wal = Wal::open(self.disk.clone(), self.identity(), segment_bytes).ok()?.wal;
         let log = &wal.durable().log;
         let (base, last) = (log.base().index.0, log.last().index.0);
         let after = last.saturating_sub(1 + u64::from(rng.next_u32() % CUT_MAX)).max(base);

@@ -1,11 +1,12 @@
 //! The simulation: servers, links, clients and virtual time.
 //!
 //! `simulation/faults.rs` injects faults, and `simulation/datagrams.rs` carries messages between servers, over the wires of
-//! `simulation/network.rs`.
+//! `simulation/network.rs`. `simulation/procedures.rs` does the work of an operator.
 
 mod datagrams;
 mod faults;
 mod network;
+mod procedures;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -24,6 +25,8 @@ use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 
 use self::network::Wire;
+pub use self::procedures::Backup;
+use self::procedures::Operator;
 use crate::buggify::INTERRUPTED_START;
 use crate::client::{
     AttemptResult, ClientId, ClientOptions, ClientRequest, Clients, FinishedRequest, NextStep,
@@ -33,7 +36,7 @@ use crate::host::StartError;
 use crate::host_bugs::{HostBugs, NoBugs};
 use crate::incarnation::{Incarnation, Input, Outgoing};
 use crate::physics::Durations;
-use crate::server::{JoinMode, Server, Spec, address_of};
+use crate::server::{JoinMode, Server, Spec};
 use crate::violation::Violation;
 use crate::watch::SimulationObserver;
 
@@ -54,6 +57,7 @@ pub struct Simulation {
     /// Links between servers, by sender and receiver.
     wires: BTreeMap<(NodeId, NodeId), Wire>,
     clients: Clients,
+    operator: Operator,
     notes: Vec<Event>,
     violations: Vec<Violation>,
     /// Number of requests that servers have handled, by the name of their operation.
@@ -104,6 +108,7 @@ impl Simulation {
             servers: BTreeMap::new(),
             wires: BTreeMap::new(),
             clients: Clients::new(spec.sessions_max),
+            operator: Operator::default(),
             notes: Vec::new(),
             violations: Vec::new(),
             operations: BTreeMap::new(),
@@ -206,7 +211,9 @@ impl Simulation {
     pub fn add(&mut self, id: NodeId, join_mode: JoinMode) {
         let mut server = Server::new(id, join_mode, self.rng.next_u64(), Arc::clone(&self.bugs));
         // A server that joins is told where the present ones are.
-        self.servers.keys().for_each(|peer| server.peers.insert(*peer, address_of(*peer)));
+        server.peers = self.addresses(|peer| self.is_in_cluster(peer));
+        server.cluster = self.operator.cluster.clone();
+        server.has_operator = self.operator.is_enabled;
         self.servers.insert(id, server);
         self.clients.servers.push(id);
     }
@@ -256,10 +263,12 @@ impl Simulation {
         }
         let incarnation = server.incarnations + 1;
         let (watch, real) = (&mut self.watch, &self.real);
-        let observer = || watch.server_started(id, incarnation, real);
+        let is_observed = server.cluster.number == self.operator.cluster.number;
+        let observer = || is_observed.then(|| watch.server_started(id, incarnation, real)).flatten();
         let started = server.start(config, &self.spec, self.now, &mut self.rng, observer);
         server.note_start(started.as_ref().err());
         started?;
+        self.forget_peers_if_buggy();
         self.turn(id);
         Ok(())
     }
@@ -337,7 +346,10 @@ impl Simulation {
                 self.enqueue(server, *input);
             }
             Scheduled::Request { server, client, attempt, ask } => {
-                let up = self.servers.get(&server).is_some_and(Server::is_up);
+                let up = self
+                    .servers
+                    .get(&server)
+                    .is_some_and(|server| server.is_up() && self.is_in_cluster(server));
                 if !up {
                     self.answer(client, attempt, AttemptResult::Unreachable);
                 } else if !self.enqueue(server, Input::Request(client, attempt, ask)) {
@@ -404,6 +416,7 @@ impl Simulation {
             let raft = node.raft();
             (self.now, id, raft.term(), raft.commit(), raft.log().last()).hash(&mut self.fingerprint);
         }
+        self.note_progress(id);
         self.carry_out(id, out);
         self.schedule_wakeup(id);
     }
@@ -481,7 +494,11 @@ impl Simulation {
     }
 
     fn note(&mut self, server: NodeId, kind: EventKind) {
-        let node = self.servers.get(&server).and_then(Server::node);
+        // The terms and leaders of an earlier cluster would only confuse those of the present one.
+        let Some(machine) = self.servers.get(&server).filter(|machine| self.is_in_cluster(machine)) else {
+            return;
+        };
+        let node = machine.node();
         let term = node.map(|node| node.raft().term()).unwrap_or_default();
         self.notes.push(Event { unix_us: self.now.0, server: server.to_string(), term: term.0, kind });
     }

@@ -9,7 +9,7 @@
 
 use std::collections::BTreeMap;
 
-use raftlab_core::{Change, Index, LogId, NodeId, Raft, Role, SessionId, Standing, Term, Time};
+use raftlab_core::{Change, Index, LogId, NodeId, Raft, Role, Standing, Term, Time};
 use raftlab_node::kv::{Applied, Command, Operation, Response, Store};
 use raftlab_node::node::{Node, Reply, Request, RequestId};
 
@@ -331,7 +331,7 @@ impl Ticket {
             // Only the client knows whether it still waits for this command.
             | (Request::Execute(Command::Execute { request: Some(_), .. }), Applied::Discarded) => Ok(()),
             (Request::Execute(Command::Open), Applied::Opened(session)) => {
-                require(*session == SessionId(entry.index), "another entry opened that session")
+                require(*session == store.session_opened_at(entry.index), "another entry opened that session")
             }
             (Request::Execute(Command::Execute { request: Some(request), .. }), Applied::Expired) => {
                 require(!store.is_open(request.session), "the session is open")

@@ -22,8 +22,14 @@ fn start(disk: MemoryDisk) -> Host {
     let config = Config::new(N1, Voters::new([1, 2, 3].map(NodeId))).unwrap();
     let timing = Timing::new(Span(1), Span(10)).unwrap();
     let node = Settings { timing, seed: 1, disk_io: DiskIo::Parallel, compaction: None };
-    let settings =
-        HostSettings { node, limits: NodeLimits::default(), sessions_max: SESSIONS_MAX, listed: Vec::new() };
+    let settings = HostSettings {
+        node,
+        limits: NodeLimits::default(),
+        sessions_max: SESSIONS_MAX,
+        listed: Vec::new(),
+        token: None,
+        founding_id: None,
+    };
     Host::start(disk, (identity(), SEGMENT_BYTES), 1, config, settings, Time(0), || None).unwrap()
 }
 

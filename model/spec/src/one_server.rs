@@ -32,8 +32,8 @@ const READS_MAX: u64 = 2;
 /// Highest round of heartbeats in a term.
 const ROUNDS_MAX: u64 = 2;
 /// Sizes that a server derives from packets of 1,500 bytes. A test in `raftlab-judge` keeps them up to date.
-const MESSAGE_BYTES: u64 = 1_219;
-const CHUNK_BYTES: u64 = 1_143;
+const MESSAGE_BYTES: u64 = 1_208;
+const CHUNK_BYTES: u64 = 1_133;
 /// Distance between numbers that look equal if they are cut to 32 bits or fewer, or are used to select a bit.
 const FAR: u64 = 1 << 32;
 /// Lease with which a server starts, and a shorter one with which it can restart.

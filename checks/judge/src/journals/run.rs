@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use raftlab_core::{Config, Driver, Durable, Index, Input, Membership, NodeId, Raft, Span, Voters};
+use raftlab_core::{
+    Config, Driver, Durable, Entry, Index, Input, LogId, Membership, NodeId, Payload, Raft, Span, Voters,
+};
 use raftlab_model::{self as model, Ghosts};
 use raftlab_node::journal::{CoreStart, Record, Step};
 use raftlab_viewer::Verdict;
@@ -115,7 +117,9 @@ impl Run {
         }
         let why = "this server is an initial voter, and may have been part of a majority";
         let mut initial_voters = self.initial_voters.iter().flat_map(Voters::iter);
-        initial_voters.find(|id| !self.recorded.contains(id)).map_or(Ok(()), |id| Err(missing((id, 1), why)))
+        let is_missing =
+            |id: &NodeId| !self.recorded.contains(id) && !self.options.never_started.contains(id);
+        initial_voters.find(is_missing).map_or(Ok(()), |id| Err(missing((id, 1), why)))
     }
 
     /// Returns the current state of each server in the form of the model. Unsynced writes count as written. A server
@@ -279,7 +283,7 @@ impl Run {
     fn start(&mut self, at: Position, start: &CoreStart, has_output: bool) -> Replayed {
         let (id, config) = (at.id, self.config(at, start)?);
         let is_first = !self.servers.contains_key(&id);
-        if is_first && start.durable != Durable::default() {
+        if is_first && start.durable != Durable::default() && !self.accept_backup(&start.durable) {
             return Err(refused(format!(
                 "{} is the first journal of its server, but the disk was not empty: record from the first start on",
                 at.file()
@@ -318,6 +322,25 @@ impl Run {
         self.report_violations(at, || "on start".into());
         self.servers.entry(id).and_modify(|server| server.before = server.raft().clone());
         Ok(())
+    }
+
+    /// Returns whether a disk holds only the backup from which the cluster was restored. The first such disk defines it.
+    fn accept_backup(&mut self, durable: &Durable) -> bool {
+        let Some(snapshot) = durable.snapshot.as_deref() else { return false };
+        if !self.options.is_restored || !durable.log.entries().is_empty() {
+            return false;
+        }
+
+        if self.servers.is_empty() {
+            // The entries behind the backup belong to another cluster. No-ops stand in for them.
+            let LogId { term, index: last } = snapshot.last;
+            for index in 1..=last.0 {
+                let entry = Entry { id: LogId::new(term, Index(index)), payload: Payload::Noop };
+                self.applied_log.push(&entry, term, NodeId(0));
+            }
+            self.snapshots_taken.add_backup(snapshot);
+        }
+        self.snapshots_taken.contains(snapshot)
     }
 
     fn has_no_planted_bug(&self) -> bool {

@@ -80,7 +80,7 @@ pub fn lines() -> String {
 
 /// Returns the forms of commands and faults, each with its first word.
 fn forms() -> Vec<(&'static str, Syntax)> {
-    let [(_, commands), (_, faults), _] = syntax();
+    let [(_, commands), (_, faults), ..] = syntax();
     commands
         .into_iter()
         .chain(faults)

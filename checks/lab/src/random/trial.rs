@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use raftlab_judge::journals::{self, Options, brief};
-use raftlab_runner::record::{Samples, ServerFailure};
+use raftlab_judge::journals::{Options, brief};
+use raftlab_runner::record::{Change, Samples, ServerFailure};
 use raftlab_runner::report::{Check, CheckResult, Replay, replay};
+use raftlab_runner::simulated::spec;
 use raftlab_runner::{Journals, Record, Report, Run, Setup, Verdict, simulate};
 use raftlab_scenario::plan::{LIVENESS, Plan};
 
@@ -40,6 +41,8 @@ pub struct Trial {
     pub faults: BTreeMap<String, u64>,
     /// Number of requests that servers handled, by their names in the API.
     pub requests: BTreeMap<&'static str, u64>,
+    /// Number of an operator's procedures, by their verbs.
+    pub procedures: BTreeMap<String, u64>,
     /// Properties whose lines were played.
     pub properties: BTreeSet<&'static str>,
 }
@@ -57,13 +60,22 @@ impl Trial {
             };
         let ends = record.changes.iter().filter(|change| change.failure() == Some(ServerFailure::Ended));
         faults.insert("exit".into(), ends.count() as u64);
+        let procedures = count_procedures(&record);
         let is_same = !is_repeated || simulate(setup).is_ok_and(|again| again.record == record);
         let differs = (!is_same).then(|| violation("same seed, same run", "two runs of one scenario differ"));
         let mut played = plan.properties();
         played.truncate(record.steps.len() + usize::from(record.stopped.is_some()));
         let (passed_us, operations) = (record.end_us, record.history.len() as u64);
         let problem = problem(record, &journals, played.last().unwrap_or(&LIVENESS)).or(differs);
-        Trial { problem, passed_us, operations, faults, requests, properties: played.into_iter().collect() }
+        Trial {
+            problem,
+            passed_us,
+            operations,
+            faults,
+            requests,
+            procedures,
+            properties: played.into_iter().collect(),
+        }
     }
 
     /// Returns the trial of a seed whose store differs from its model. Its plan is not played.
@@ -74,6 +86,16 @@ impl Trial {
     }
 }
 
+fn count_procedures(record: &Record) -> BTreeMap<String, u64> {
+    let mut counts = BTreeMap::new();
+    for procedure in record.changes.iter().filter_map(Change::procedure) {
+        let line = procedure.to_string();
+        let verb = line.split(' ').next().unwrap_or_default();
+        *counts.entry(verb.to_string()).or_default() += 1;
+    }
+    counts
+}
+
 fn violation(property: &str, message: impl Into<String>) -> Problem {
     Problem { property: property.into(), message: message.into(), details: None, verdict: Verdict::Violated }
 }
@@ -81,18 +103,23 @@ fn violation(property: &str, message: impl Into<String>) -> Problem {
 /// Returns the first check of the verdict that fails. `expected` is the property that the last step played belongs to.
 /// A vacuous check is no problem: in a single run, a random fault may come too late to have an effect.
 fn problem(record: Record, journals: &Journals, expected: &str) -> Option<Problem> {
-    let Journals::Inputs(inputs) = journals else { return None };
-    let replayed = journals::judge(inputs, &Options { is_verdict_only: true, ..replay::options(&record) });
+    // A bug in a procedure counts as found only by its outcome: what clients read, and which servers run.
+    let is_by_outcome = spec::procedure_bug(&record.setup.flags).is_some();
+    let options = Options { is_verdict_only: true, ..replay::options(&record) };
+    let reports = if is_by_outcome { Vec::new() } else { replay::judge(&record, journals, &options) };
+
     // The first violation is the cause of the others.
-    if let Some(finding) = replayed.findings.first() {
+    for replayed in &reports {
+        let Some(finding) = replayed.findings.first() else { continue };
         let problem = violation(finding.property.unwrap_or("replay"), &finding.message);
         let details = finding.place().map(|place| format!("in the journal of {place}"));
         return Some(Problem { verdict: replayed.verdict, details, ..problem });
     }
     let history = replay::history(&record, None);
     let contradiction = history.evidence.as_ref().map(|evidence| brief(&evidence.why));
-    let report = Report::of(record, Some(Replay::of(replayed)), Some(history));
-    let mut checks = report.verdict.checks.into_iter();
+    let report = Report::of(record, Some(Replay::of_clusters(reports).unwrap_or_default()), Some(history));
+    let is_judged = |result: &CheckResult| !(is_by_outcome && matches!(result.check, Check::Property(_)));
+    let mut checks = report.verdict.checks.into_iter().filter(is_judged);
     let CheckResult { check, verdict, message } =
         checks.find(|result| !result.is_good() && result.verdict != Verdict::Vacuous)?;
     Some(match check {
@@ -106,7 +133,8 @@ fn problem(record: Record, journals: &Journals, expected: &str) -> Option<Proble
     })
 }
 
-/// Returns a smaller plan that violates the same property, and its problem: it is shorter, and has fewer faults.
+/// Returns a smaller plan that violates the same property, and its problem: it is shorter, and has fewer faults and
+/// tasks.
 pub fn shrink(mut plan: Plan, mut problem: Problem) -> (Plan, Problem) {
     let mut tries = 0;
     // Replaces the plan by a smaller one if that violates the same property. Returns whether it did.
@@ -125,6 +153,15 @@ pub fn shrink(mut plan: Plan, mut problem: Problem) -> (Plan, Problem) {
         for smaller in simplifications {
             let smaller = smaller(plan.clone());
             accept(&mut plan, smaller);
+        }
+        raftlab_checker::shrink::shrink(plan.tasks.clone(), |tasks| {
+            let fewer = Plan { tasks: tasks.to_vec(), ..plan.clone() };
+            accept(&mut plan, fewer)
+        });
+        for index in 0..plan.tasks.len() {
+            let mut calmer = plan.clone();
+            calmer.tasks[index].faults.clear();
+            accept(&mut plan, calmer);
         }
         for share in [0.5, 0.75, 0.9] {
             while let Some(shorter) = shorten(&plan, share)

@@ -22,7 +22,7 @@ fn every_verb_and_condition_is_in_a_scenario_for_real_processes() {
     let steps: Vec<_> =
         texts.map(parse).filter(runs_on_processes).flat_map(|scenario| scenario.steps).collect();
     let lines: Vec<_> = steps.iter().map(|step| step.command.to_string()).collect();
-    let [(_, commands), (_, faults), (_, conditions)] = syntax();
+    let [(_, commands), (_, faults), _procedures, (_, conditions)] = syntax();
     for (usage, _) in commands.into_iter().chain(faults) {
         let is_used = lines.iter().any(|line| line.split(' ').next() == usage.split(' ').next());
         assert!(is_used, "add a line with `{usage}` to every-line.scenario");

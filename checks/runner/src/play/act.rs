@@ -5,7 +5,7 @@ use std::time::Duration;
 use raftlab_scenario::{Command, Load, Operate};
 use raftlab_units::Failure;
 
-use super::members;
+use super::{members, procedures};
 use crate::backend::{Answer, Request};
 use crate::cluster::{Cluster, ELECTED_WITHIN, faults};
 use crate::record::{ChangeKind, Fact};
@@ -38,6 +38,7 @@ pub async fn carry_out(cluster: &Cluster, command: &Command) -> Result<(), Failu
         Command::Restart { flags } => restart(cluster, flags).await?,
         Command::Operate(operate) => submit(cluster, operate).await?,
         Command::Backup { name } => cluster.backend.submit(name, Request::Backup)?,
+        Command::Procedure(procedure) => procedures::carry_out(cluster, procedure).await?,
         Command::Up { .. } | Command::Seed(_) | Command::Expect(_) | Command::Violates(_) | Command::Down => {
             return Err(Failure::data(format!("`{command}` is only possible in a scenario")));
         }

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use raftlab_core::NodeId;
-use raftlab_scenario::{DataFault, Fault};
+use raftlab_scenario::{DataFault, Fault, Procedure};
 use serde::{Deserialize, Serialize};
 
 /// A fault, a repair, a change of members, or the failure of a server.
@@ -40,6 +40,8 @@ pub enum ChangeKind {
     Left,
     /// Leadership was transferred to the server.
     Transferred,
+    /// An operator has carried out a procedure.
+    Procedure(Procedure),
     /// The server failed. The text says how.
     Failed(ServerFailure, String),
 }
@@ -127,9 +129,9 @@ impl Change {
         matches!(self.fault(), Some(Fault::Data(_, DataFault::Wipe | DataFault::Restore)))
     }
 
-    /// Returns whether the change can harm the cluster: it is no start, repair or reconfiguration.
+    /// Returns whether the change can harm the cluster: it is no start, repair, reconfiguration or procedure.
     pub fn is_harmful(&self) -> bool {
-        !(self.is_start() || self.is_repair() || self.is_reconfiguration())
+        !(self.is_start() || self.is_repair() || self.is_reconfiguration() || self.procedure().is_some())
     }
 }
 
@@ -147,6 +149,7 @@ impl fmt::Display for Change {
             ChangeKind::Removed => write!(f, "{server} was removed"),
             ChangeKind::Left => write!(f, "{server} stops: it was removed"),
             ChangeKind::Transferred => write!(f, "move-leader {server}"),
+            ChangeKind::Procedure(procedure) => procedure.fmt(f),
             ChangeKind::Failed(_, text) => f.write_str(text),
         }
     }

@@ -10,7 +10,7 @@ use raftlab_units::format::{grouped, seconds};
 use raftlab_units::micros;
 use raftlab_viewer::Verdict;
 
-use super::{Analysis, Check, CheckResult, Replay, excuses};
+use super::{Analysis, Check, CheckResult, Replay, clusters, excuses};
 use crate::record::{Change, Fact, Record, Samples, ServerFailure};
 use crate::recording::REQUEST_TIMEOUT;
 
@@ -33,6 +33,7 @@ pub fn all(
         Some(history) => Check::Linearizability.result(history.verdict, &history.summary),
         None => Check::Linearizability.result(Verdict::Incomplete, "the clients' history was not checked"),
     }));
+    results.extend(clusters::backups(record));
     results.extend([leaders(record), terms(record)]);
     results.extend((record.setup.samples != Samples::None).then(|| commits(record)));
     results.push(faults(record));
@@ -65,9 +66,13 @@ fn violations(record: &Record) -> impl Iterator<Item = CheckResult> {
 /// Checks that each term has at most one leader, by the servers' events and samples.
 fn leaders(record: &Record) -> CheckResult {
     let check = Check::Property("one leader per term");
-    // For each term and leader: when it was first seen, and by which other server.
-    let mut seen: BTreeMap<u64, BTreeMap<&str, (u64, Option<&str>)>> = BTreeMap::new();
-    let mut see = |term, leader, when| _ = seen.entry(term).or_default().entry(leader).or_insert(when);
+    let clusters = record.clusters();
+    // For each cluster, term and leader: when it was first seen, and by which other server.
+    let mut seen: BTreeMap<_, BTreeMap<&str, (u64, Option<&str>)>> = BTreeMap::new();
+    let mut see = |term: u64, leader, (at_us, witness)| {
+        let cluster = clusters.iter().position(|cluster| cluster.period_us.contains(&at_us));
+        seen.entry((cluster, term)).or_default().entry(leader).or_insert((at_us, witness));
+    };
     for line in &record.monitoring.events {
         let event = &line.event;
         if line.role() == Some(Role::Leader) {
@@ -79,7 +84,7 @@ fn leaders(record: &Record) -> CheckResult {
     for sample in record.monitoring.samples.iter().filter(|sample| sample.role == Some(Role::Leader)) {
         see(sample.term.unwrap_or(0), &sample.server, (sample.at_us, None));
     }
-    if let Some((term, leaders)) = seen.iter().find(|(_, leaders)| leaders.len() > 1) {
+    if let Some(((_, term), leaders)) = seen.iter().find(|(_, leaders)| leaders.len() > 1) {
         let led = leaders.iter().map(|(leader, (at_us, witness))| {
             let witness = witness.map_or(String::new(), |witness| format!(" according to {witness}"));
             format!("{leader} led{witness} at {}", time(record, *at_us))
@@ -94,7 +99,7 @@ fn leaders(record: &Record) -> CheckResult {
     }
 }
 
-/// Checks that the term of a server never decreases, not even by a restart, unless a fault has replaced its disk.
+/// Checks that the term of a server never decreases, not even by a restart, unless its disk was replaced.
 fn terms(record: &Record) -> CheckResult {
     let check = Check::Property("terms never decrease");
     let (events, samples) = (&record.monitoring.events, &record.monitoring.samples);
@@ -102,11 +107,13 @@ fn terms(record: &Record) -> CheckResult {
     // knows which term was durable, and without journals the run is incomplete.
     let may_lose_term = |change: &&Change| {
         change.replaces_disk()
+            || change.begins_cluster()
             || (record.setup.system.is_none() && (change.crashed.is_some() || change.is_stop()))
     };
     let losses: Vec<_> = record.changes.iter().filter(may_lose_term).collect();
     let on_disk = |(server, at_us, term)| {
-        let mut before = losses.iter().filter(|change| change.at_us <= at_us && change.is_at(server));
+        let affects_server = |change: &Change| change.is_at(server) || change.begins_cluster();
+        let mut before = losses.iter().filter(|change| change.at_us <= at_us && affects_server(change));
         let count = before.clone().count();
         // A reading at the very moment of a loss may be from either side of it.
         before.all(|change| change.at_us < at_us).then_some(((server, count), at_us, term))

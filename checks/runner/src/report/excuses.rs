@@ -32,7 +32,10 @@ pub fn has_faults(record: &Record, at_us: u64) -> bool {
 
 /// Returns whether a fault explains the failure with this index among the changes.
 fn is_explained(record: &Record, analysis: &Analysis, index: usize, how: ServerFailure) -> bool {
-    let (failure, before) = (&record.changes[index], &record.changes[..index]);
+    let failure = &record.changes[index];
+    // A new cluster has new disks.
+    let cluster_start = record.changes[..index].iter().rposition(Change::begins_cluster).unwrap_or(0);
+    let before = &record.changes[cluster_start..index];
     let (is_simulated, is_foreign) = (record.setup.is_simulated(), record.setup.system.is_some());
     let windows = analysis.fault_windows.iter();
     let mut in_force = windows.filter(|window| window.index < index && window.span.covers(failure.at_us));

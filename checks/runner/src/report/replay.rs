@@ -9,7 +9,7 @@ use raftlab_node::operation::{Action, Operation};
 use raftlab_scenario::{Fault, KEY_PREFIX};
 use raftlab_viewer::Verdict;
 
-use super::{Check, CheckResult, observed};
+use super::{Check, CheckResult, clusters, observed};
 use crate::cluster::measure;
 use crate::record::fault_windows::fault_windows;
 use crate::record::{Journals, Record, ServerFailure};
@@ -35,9 +35,17 @@ impl Replay {
     pub fn new(record: &Record, journals: &Journals, options: &Options) -> Option<Replay> {
         match journals {
             Journals::None => None,
-            Journals::Inputs(inputs) => Some(Replay::of(journals::judge(inputs, options))),
+            Journals::Inputs(_) | Journals::Clusters(_) => {
+                Replay::of_clusters(judge(record, journals, options))
+            }
             Journals::Disks(logs) => Some(observed::check(record, logs, &options.keys)),
         }
+    }
+
+    /// Summarizes the reports of all clusters of a run. Returns `None` if there are none.
+    pub fn of_clusters(reports: Vec<journals::Report>) -> Option<Replay> {
+        let mut replays: Vec<_> = reports.into_iter().map(Replay::of).collect();
+        if replays.len() > 1 { Some(clusters::join_replays(replays)) } else { replays.pop() }
     }
 
     /// Summarizes the report of a replay.
@@ -82,12 +90,26 @@ impl Replay {
     }
 }
 
+/// Replays the inputs of raftlab's cores. Returns a report for each cluster of the run, or none for other journals.
+pub fn judge(record: &Record, journals: &Journals, options: &Options) -> Vec<journals::Report> {
+    match journals {
+        Journals::Inputs(inputs) => vec![journals::judge(inputs, options)],
+        Journals::Clusters(all) => {
+            let judge =
+                |(inputs, cluster)| journals::judge(inputs, &clusters::options(record, &cluster, options));
+            all.iter().zip(record.clusters()).map(judge).collect()
+        }
+        Journals::None | Journals::Disks(_) => Vec::new(),
+    }
+}
+
 /// Returns what the replay must know besides the journals: the faults, which incarnations were started or killed, and
 /// which servers were started with other initial voters.
 pub fn options(record: &Record) -> Options {
     let mut options =
         Options { keys: shared_keys(record), ..Options::weakened(spec::weakening(&record.setup.flags)) };
     options.sessions_max = spec::sessions_max(&record.setup.flags);
+    options.has_host_bugs |= spec::procedure_bug(&record.setup.flags).is_some();
     let mut started = BTreeSet::new();
     for change in &record.changes {
         options.faults.extend(change.fault_kind().map(|_| change.at_us));
@@ -137,9 +159,10 @@ pub fn history(record: &Record, replay: Option<&Replay>) -> HistoryReport {
             && (record.setup.scenario.is_some() || operation.key.starts_with(KEY_PREFIX))
     };
     let (keys, log) = (shared_keys(record), replay.and_then(|replay| replay.writes.as_deref()));
-    history::judge(
-        record.history.clone(),
-        &OtherClients { keys: &keys, log, is_unique: &is_unique },
-        Limits::default(),
-    )
+    let others = OtherClients { keys: &keys, log, is_unique: &is_unique };
+    let judge = |operations| history::judge(operations, &others, Limits::default());
+
+    let has_one_cluster = record.clusters().len() == 1;
+    let joined = if has_one_cluster { None } else { clusters::judge_histories(record, judge) };
+    joined.unwrap_or_else(|| judge(record.history.clone()))
 }

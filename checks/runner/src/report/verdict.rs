@@ -43,6 +43,9 @@ pub enum Check {
     /// No damaged snapshot was passed on.
     #[strum(to_string = "intact snapshots")]
     Snapshots,
+    /// Every backup has the acknowledged writes that its server had.
+    #[strum(to_string = "complete backups")]
+    Backups,
     /// Every injected fault fired.
     Faults,
     /// A write was acknowledged.

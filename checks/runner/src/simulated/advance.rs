@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
 use raftlab_core::{NodeId, Time};
-use raftlab_judge::journals::Recorder;
+use raftlab_judge::journals::{Journals, Recorder};
 use raftlab_node::event::EventKind;
 use raftlab_node::metrics;
 use raftlab_node::operation::Outcome;
@@ -36,8 +36,10 @@ pub struct Inner {
     pub stops: u64,
     /// Limits. Each stop counts as a step.
     pub limits: Limits,
-    /// Inputs of all cores.
+    /// Inputs of all cores of the present cluster.
     pub recorder: Recorder,
+    /// Journals of the clusters before it.
+    pub earlier_journals: Vec<Journals>,
     /// Settings at the start.
     pub settings: Settings,
 }

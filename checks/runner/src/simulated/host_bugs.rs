@@ -10,6 +10,17 @@ use raftlab_node::node::Request;
 use raftlab_sim::{HostBugs, Simulation};
 use raftlab_units::Failure;
 
+use super::procedure_bugs::ProcedureBug;
+
+/// A deliberate defect of all simulated servers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Defect {
+    /// A disabled rule or a host bug of the model.
+    OfModel(Weakening),
+    /// A host bug that needs an operator.
+    OfProcedure(ProcedureBug),
+}
+
 /// The program around a simulated Raft core, with this bug injected.
 #[derive(Clone, Copy, Debug)]
 struct BuggyHost(HostBug);
@@ -47,10 +58,13 @@ pub fn simulated(&Counterexample { name, weakening, .. }: &Counterexample) -> Re
 }
 
 /// Disables a rule in all servers of a simulation.
-pub fn weaken(simulation: Simulation, weakening: Option<Weakening>) -> Simulation {
-    match weakening {
-        Some(Weakening::Rule(rule)) => simulation.with_shape(Box::new(move |config| config.without(rule))),
-        Some(Weakening::HostBug(bug)) => simulation.with_host_bugs(Arc::new(BuggyHost(bug))),
+pub fn weaken(simulation: Simulation, defect: Option<Defect>) -> Simulation {
+    match defect {
+        Some(Defect::OfModel(Weakening::Rule(rule))) => {
+            simulation.with_shape(Box::new(move |config| config.without(rule)))
+        }
+        Some(Defect::OfModel(Weakening::HostBug(bug))) => simulation.with_host_bugs(Arc::new(BuggyHost(bug))),
+        Some(Defect::OfProcedure(bug)) => simulation.with_host_bugs(Arc::new(bug)),
         None => simulation,
     }
 }

@@ -12,7 +12,8 @@ use raftlab_node::wire::{self, ETHERNET_MTU};
 use raftlab_sim::{Bandwidth, Durations, Latency, Spec};
 use raftlab_units::{Failure, duration, micros, size};
 
-use crate::simulated::host_bugs::simulated;
+use crate::simulated::host_bugs::{Defect, simulated};
+use crate::simulated::procedure_bugs::ProcedureBug;
 
 /// Length of a log segment in bytes: short, so that logs have many.
 const SEGMENT_BYTES: u64 = 64 << 10;
@@ -28,17 +29,31 @@ pub const WITHOUT: &str = "--without";
 /// # Errors
 ///
 /// If there is no such rule, or simulated servers cannot run without it.
-pub fn without(flags: &[String]) -> Result<(Option<Weakening>, Vec<String>), Failure> {
+pub fn without(flags: &[String]) -> Result<(Option<Defect>, Vec<String>), Failure> {
     let Some(at) = flags.iter().position(|flag| flag == WITHOUT) else { return Ok((None, flags.to_vec())) };
     let name = flags.get(at + 1).map_or("", String::as_str);
-    let rule = Rule::named(name)
-        .map_or_else(|| simulated(gallery::find(name)?), |rule| Ok(Weakening::Rule(rule)))?;
-    Ok((Some(rule), [&flags[..at], &flags[at + 2..]].concat()))
+    let defect = match (Rule::named(name), ProcedureBug::named(name)) {
+        (Some(rule), _) => Defect::OfModel(Weakening::Rule(rule)),
+        (_, Some(bug)) => Defect::OfProcedure(bug),
+        _ => Defect::OfModel(simulated(gallery::find(name)?)?),
+    };
+    Ok((Some(defect), [&flags[..at], &flags[at + 2..]].concat()))
 }
 
 /// Returns the rule that valid flags disable, if any.
 pub fn weakening(flags: &[String]) -> Option<Weakening> {
-    without(flags).ok()?.0
+    match without(flags).ok()?.0? {
+        Defect::OfModel(weakening) => Some(weakening),
+        Defect::OfProcedure(_) => None,
+    }
+}
+
+/// Returns the bug in an operator's procedures that valid flags inject, if any.
+pub fn procedure_bug(flags: &[String]) -> Option<ProcedureBug> {
+    match without(flags).ok()?.0? {
+        Defect::OfProcedure(bug) => Some(bug),
+        Defect::OfModel(_) => None,
+    }
 }
 
 /// Returns the maximum number of sessions in the flags of simulated servers. Returns `None` for the flags of others.

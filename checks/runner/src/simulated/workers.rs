@@ -10,7 +10,7 @@ use raftlab_sim::{ClientId, ClientOptions, ClientRequest, ClientResponse, Finish
 const BOUND_TIMEOUT: Span = Span(200_000);
 
 /// Timeout of a request from a patient client: longer than most faults last.
-const PATIENT_TIMEOUT: Span = Span(10_000_000);
+pub const PATIENT_TIMEOUT: Span = Span(10_000_000);
 
 /// Sizes in bytes that the values of some clients have with `--buggify`: more than a sector, and more than a message.
 const UNUSUAL_VALUE_BYTES: [usize; 2] = [600, 1500];

@@ -177,6 +177,7 @@ impl Plan {
             let unused = |place| NodeId(known.iter().map(|server| server.0).max().unwrap_or(0) + place);
             parts.extend(self.check.into_iter().flat_map(|check| self.withstand(check, &members, unused(1))));
             parts.extend(self.loss.into_iter().flat_map(|loss| self.lose_data(loss, &members, unused(2))));
+            parts.extend(self.operate(&members, known));
             parts.extend(become_idle());
         }
         parts
@@ -286,7 +287,7 @@ impl Plan {
         ]
     }
 
-    fn timeouts(&self, count: u32) -> Time {
+    pub(super) fn timeouts(&self, count: u32) -> Time {
         Time(count * self.election)
     }
 }
@@ -308,16 +309,16 @@ fn become_idle() -> [Part; 2] {
 }
 
 /// Returns the lines that make a server the leader of a healthy cluster.
-fn lead(server: NodeId) -> String {
+pub(super) fn lead(server: NodeId) -> String {
     format!("move-leader {server}\nexpect all caught up within 20s\n")
 }
 
 /// Returns the lines of a write that must succeed.
-fn write(key: &str) -> String {
+pub(super) fn write(key: &str) -> String {
     format!("put {key} yes\nexpect {key} done within 20s\n")
 }
 
 /// Returns a line with this verb for each server.
-fn each(verb: &str, servers: &[NodeId]) -> String {
+pub(super) fn each(verb: &str, servers: &[NodeId]) -> String {
     servers.iter().map(|server| format!("{verb} {server}\n")).collect::<Vec<_>>().concat()
 }

@@ -29,6 +29,10 @@ impl Shard {
         self.bytes
     }
 
+    pub fn iter(&self) -> impl Iterator<Item = (&Bytes, &Stored)> {
+        self.pairs.iter()
+    }
+
     pub fn get(&self, key: &(impl Borrow<[u8]> + ?Sized)) -> Option<&Stored> {
         self.pairs.get::<[u8]>(key.borrow())
     }

@@ -60,8 +60,8 @@ pub fn check_directories(options: &Options) -> Result<(), StartError> {
     let inner = data_dir.join("log");
     let has_inner_log =
         Directory::open_unlocked(&inner).and_then(|disk| wal::is_new(&disk)).is_ok_and(|is_new| !is_new);
-    let would_start_anew = Directory::open_unlocked(&options.log_dir())
-        .map_or(true, |disk| wal::is_new(&disk).is_ok_and(|is_new| is_new));
+    let would_start_anew =
+        Directory::open_unlocked(&options.log_dir()).and_then(|disk| wal::is_new(&disk)).unwrap_or(true);
     if has_inner_log && would_start_anew {
         return Err(StartError::OtherLogDir { found: inner, given: options.log_dir() });
     }

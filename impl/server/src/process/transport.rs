@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex, RwLock};
-use raftlab_core::{LogId, Message, NodeId, Span, Standing, Time};
+use raftlab_core::{LogId, Message, NodeId, Span, Time};
 use raftlab_node::chaos::Delivery;
 use raftlab_node::peers::{Address, AddressBook, HostPort, Peers};
 use raftlab_node::queue::Queue;
@@ -184,6 +184,7 @@ impl Port {
             last: LogId::new(status.last_term, status.last),
             quota: status.own_quota,
             disk: self.disk,
+            leader: status.leader.and_then(|leader| Some((leader, *self.routes.read().get(&leader)?))),
         };
         if let Some(address) = address
             && let Some(datagram) = self.codec.encode_announcement(to, header, &announcement)
@@ -344,6 +345,7 @@ impl Port {
             Ok(true) => {
                 if let Some(announcement) = &received.announcement {
                     self.contacts.note_greeting(from, announcement.clone(), now);
+                    self.greet_named_leader(announcement);
                 }
                 Some(Input::Message(from, received.message?))
             }
@@ -352,6 +354,16 @@ impl Port {
                 None
             }
             Err(proof) => Some(Input::Amnesia(proof)),
+        }
+    }
+
+    /// Greets the leader of a peer, if this server has none.
+    fn greet_named_leader(&self, announcement: &Announcement) {
+        if let Some((leader, address)) = announcement.leader
+            && leader != self.codec.own()
+            && self.shared.status().leader.is_none()
+        {
+            self.send_greeting(leader, None, Some(address));
         }
     }
 
@@ -385,7 +397,15 @@ impl Port {
         let ours = self.shared.amnesia().founding_id();
         let is_outside = ours.is_some() && received.header.claims.founding_id != ours;
         let is_known = self.book.lock().announced.get(from).as_ref() == Some(address);
-        if is_outside || is_known {
+        if is_outside {
+            // If it has moved, nothing else reaches it, and it could never learn the founding id.
+            let route = self.routes.read().get(&from).copied();
+            if address.peer.socket_addr() != route {
+                self.send_greeting(from, None, address.peer.socket_addr());
+            }
+            return;
+        }
+        if is_known {
             return;
         }
 

@@ -5,13 +5,14 @@ use std::time::Duration;
 use raftlab_core::{Body, Message, NodeId, Span};
 use raftlab_node::amnesia::Claims;
 use raftlab_node::chaos::{Delivery, Fault, FaultCounters};
+use raftlab_node::peers::HostPort;
 use raftlab_node::traffic::Kind;
 use raftlab_node::wire::{self, Codec, Header, Key, Received};
 use raftlab_units::micros;
 
 use super::{Scheduled, Simulation};
 use crate::buggify::{ENCODED_MESSAGE, LATE_DUPLICATE};
-use crate::server::{CLUSTER, Server};
+use crate::server::{CLUSTER, Server, address_of};
 
 /// Payload of one IPv4 packet on Ethernet, in bytes.
 const PACKET_BYTES: usize = 1480;
@@ -47,8 +48,9 @@ impl Simulation {
         };
         let claims = self.claims(from, to);
         let Some(server) = self.servers.get(&from) else { return };
-        if !server.knows(to) {
-            return server.traffic.unsent();
+        let Some(address) = server.route_to(to) else { return server.traffic.unsent() };
+        if !self.reaches(server, to, &address.peer) {
+            return;
         }
         let (incarnation, header) = (server.incarnations, server.traffic.next(to, claims, self.now.0));
         let bytes = wire::length(incarnation, &header, message);
@@ -88,8 +90,17 @@ impl Simulation {
     /// Sends a greeting. It is subject to the faults of the link, but appears in no counter: a fault that only stops
     /// greetings has not tested Raft.
     pub(super) fn greet(&mut self, from: NodeId, to: NodeId) {
+        let route = self.servers.get(&from).and_then(|server| server.route_to(to));
+        self.greet_at(from, to, route.map(|address| address.peer));
+    }
+
+    fn greet_at(&mut self, from: NodeId, to: NodeId, address: Option<HostPort>) {
         let header = Header { claims: self.claims(from, to), ..Header::default() };
-        let Some(server) = self.servers.get(&from).filter(|server| server.knows(to)) else { return };
+        let Some(server) = self.servers.get(&from) else { return };
+        if !address.is_some_and(|address| self.reaches(server, to, &address)) {
+            return;
+        }
+        let announcement = server.announcement();
         let delay = match server.links.delivery(to, true, &FaultCounters::default()) {
             Delivery::Lost => return,
             Delivery::Immediate => 0,
@@ -100,10 +111,18 @@ impl Simulation {
             incarnation: server.incarnations,
             header,
             message: None,
-            announcement: None,
+            announcement,
         });
         let at = self.now.after(self.physics.link.min).after(Span(delay));
         self.queue.push(at, Scheduled::Datagram { to, received });
+    }
+
+    /// Returns whether `to` still listens at `address`, and has the token of the sender.
+    fn reaches(&self, sender: &Server, to: NodeId, address: &HostPort) -> bool {
+        let accepts = |receiver: &Server| {
+            receiver.address.peer == *address && receiver.cluster.token == sender.cluster.token
+        };
+        self.servers.get(&to).is_none_or(accepts)
     }
 
     fn claims(&mut self, from: NodeId, to: NodeId) -> Claims {
@@ -163,15 +182,21 @@ impl Simulation {
     ///
     /// A real process rejects those ([`raftlab_node::wire`]), but Raft must be safe without that check.
     pub(super) fn deliver(&mut self, to: NodeId, received: Received) {
+        let sender = self.servers.get(&received.from);
+        let source = sender.map_or_else(|| address_of(received.from), |sender| sender.address.clone());
         let Some(server) = self.servers.get_mut(&to) else { return };
         let Some(running) = &mut server.incarnation else { return };
         if received.message.is_some() {
             server.traffic.received(&received, 0, self.now.0);
         }
-        match running.accept(received, server.clock.now(self.now)) {
+        let prompted = running.prompted_greeting(&received);
+        match running.accept(received, &source, server.clock.now(self.now)) {
             Some(input) => _ = self.enqueue(to, input),
             // The server may have to save what it has heard, or to greet the sender.
             None => self.turn(to),
+        }
+        if let Some((peer, address)) = prompted {
+            self.greet_at(to, peer, Some(address));
         }
     }
 }

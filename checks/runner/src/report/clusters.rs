@@ -1,0 +1,207 @@
+//! Judges a run in which an operator has saved backups, or has begun new clusters.
+//!
+//! A restore gives up the writes after its backup, so such a run is not linearizable as a whole. These rules hold instead:
+//!
+//! 1. The history of each cluster is linearizable. That of a restored one begins with the values in its backup.
+//! 2. A backup has every write that was acknowledged while its server was up to date, or a later value of that key.
+//! 3. The journals of each cluster satisfy the properties of Raft.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use raftlab_judge::history::HistoryReport;
+use raftlab_judge::journals::{Options, brief};
+use raftlab_node::operation::{Action, Operation, Outcome};
+use raftlab_units::format::seconds;
+use raftlab_viewer::Verdict;
+
+use super::{Check, CheckResult, Replay};
+use crate::cluster::measure;
+use crate::record::clusters::{Backup, ClusterLife};
+use crate::record::{Fact, Record};
+use crate::simulated::PATIENT_TIMEOUT;
+
+/// Returns the options for the journals of one cluster, from those of the whole run.
+pub fn options(record: &Record, cluster: &ClusterLife, of_run: &Options) -> Options {
+    let mut options = Options {
+        is_restored: cluster.backup.is_some(),
+        never_started: record.servers.keys().copied().collect(),
+        replaced_disks: BTreeSet::new(),
+        // These count the incarnations of the whole run. Simulated journals are complete anyway.
+        killed: BTreeSet::new(),
+        starts: BTreeMap::new(),
+        keys: BTreeSet::new(),
+        ..of_run.clone()
+    };
+    for change in record.changes.iter().filter(|change| cluster.period_us.contains(&change.at_us)) {
+        let Some(server) = change.server else { continue };
+        if change.is_start() {
+            options.never_started.remove(&server);
+        }
+        if change.replaces_disk() {
+            options.replaced_disks.insert(server);
+        }
+    }
+    options
+}
+
+/// Joins the replays of all clusters. Figures and events are those of the first one that fails, or of the last.
+pub fn join_replays(replays: Vec<Replay>) -> Replay {
+    let mut checks: Vec<CheckResult> = Vec::new();
+    let mut details = Vec::new();
+    let mut shown = Replay::default();
+
+    for (number, replay) in (1..).zip(replays) {
+        for result in &replay.checks {
+            let result = CheckResult { message: of_cluster(number, &result.message), ..result.clone() };
+            match checks.iter_mut().find(|known| known.check == result.check) {
+                Some(known) if replaces(result.verdict, known.verdict) => *known = result,
+                Some(_) => {}
+                None => checks.push(result),
+            }
+        }
+        details.extend(replay.details.iter().map(|line| of_cluster(number, line)));
+        if !shown.checks.iter().any(|result| is_failure(result.verdict)) {
+            shown = replay;
+        }
+    }
+    Replay { checks, details, writes: None, ..shown }
+}
+
+/// Checks the history of each cluster with `judge`, and joins the results.
+pub fn judge_histories(
+    record: &Record,
+    judge: impl Fn(Vec<Operation>) -> HistoryReport,
+) -> Option<HistoryReport> {
+    let mut joined: Option<HistoryReport> = None;
+    for (number, cluster) in (1..).zip(record.clusters()) {
+        let mut report = judge(history_of(record, &cluster));
+        if is_failure(report.verdict) {
+            report.summary = of_cluster(number, &report.summary);
+        }
+        if joined.as_ref().is_none_or(|known| replaces(report.verdict, known.verdict)) {
+            joined = Some(report);
+        }
+    }
+
+    // The values of backups are not the clients' work.
+    let is_write = |operation: &&Operation| operation.is_done() && operation.action != Action::Get;
+    let writes = record.history.iter().filter(is_write).count() as u64;
+    joined.map(|report| HistoryReport { operations: record.history.len() as u64, writes, ..report })
+}
+
+/// Checks that each backup is complete. Returns `None` if the run has saved none.
+pub fn backups(record: &Record) -> Option<CheckResult> {
+    let clusters = record.clusters();
+    let mut count = 0;
+    for entry in &record.log {
+        let Fact::Backup(backup) = &entry.fact else { continue };
+        count += 1;
+
+        let history = history_of(record, clusters.get(backup.cluster)?);
+        if let Some(problem) = first_wrong_value(backup, entry.at_us, &history) {
+            let time = seconds(record.since_start(entry.at_us));
+            let message = format!("the backup of {} at {time} {problem}", backup.server);
+            return Some(Check::Backups.result(Verdict::Violated, brief(&message)));
+        }
+    }
+    let restores = clusters.iter().filter(|cluster| cluster.backup.is_some()).count();
+    (count > 0).then(|| Check::Backups.passed(format!("{count} saved, {restores} restored")))
+}
+
+/// Describes the first key whose value in a backup from `taken_us` the history of its cluster does not admit.
+fn first_wrong_value(backup: &Backup, taken_us: u64, history: &[Operation]) -> Option<String> {
+    let mut writes: BTreeMap<&str, Vec<&Operation>> = BTreeMap::new();
+    for key in backup.values.keys().filter(|key| !key.starts_with(measure::KEY_PREFIX)) {
+        writes.insert(key, Vec::new());
+    }
+    for write in history.iter().filter(|write| write.action != Action::Get && write.start_us <= taken_us) {
+        writes.entry(&write.key).or_default().push(write);
+    }
+
+    for (key, writes) in writes {
+        let found = backup.values.get(key);
+        let is_required = |write: &&&Operation| {
+            let has_effect = matches!(write.outcome, Outcome::Done | Outcome::Swapped);
+            has_effect && write.end_us.is_some_and(|end_us| end_us <= backup.complete_until_us)
+        };
+        let last_required = writes.iter().filter(is_required).max_by_key(|write| write.start_us);
+
+        // A stopped server's log may have entries that were never committed, so even a failed write can be in a backup.
+        let is_overwritten = |write: &Operation| {
+            write.is_done() && last_required.is_some_and(|required| write.end_us < Some(required.start_us))
+        };
+        let has_source = writes.iter().any(|write| value_written(write) == found && !is_overwritten(write));
+        let is_unwritten = found.is_none() && last_required.is_none();
+        if has_source || is_unwritten {
+            continue;
+        }
+
+        let found = found.map_or("nothing".to_string(), |value| format!("{value:?}"));
+        return Some(match last_required {
+            Some(required) => {
+                format!("has {found} for {key}, but the server had the acknowledged {required}")
+            }
+            None => format!("has {found} for {key}, which no client wrote"),
+        });
+    }
+    None
+}
+
+/// Returns the value that a write leaves if it takes effect; `None` if it deletes the key.
+fn value_written(write: &Operation) -> Option<&String> {
+    match &write.action {
+        Action::Put(value) => Some(value),
+        Action::Cas { value, .. } => value.as_ref(),
+        Action::Delete | Action::Get => None,
+    }
+}
+
+/// Returns the operations that may have reached a cluster, after a put for each value of its backup.
+fn history_of(record: &Record, cluster: &ClusterLife) -> Vec<Operation> {
+    let (from_us, until_us) = (cluster.period_us.start, cluster.period_us.end);
+    let operator = record.history.iter().map(|operation| operation.client + 1).max().unwrap_or(0);
+
+    let mut history = Vec::new();
+    for (key, value) in cluster.backup.iter().flat_map(|backup| &backup.values) {
+        let put = Action::Put(value.clone());
+        history.push(Operation::new(operator, key.clone(), put, (from_us, from_us), Outcome::Done));
+    }
+
+    for operation in &record.history {
+        // A client whose load was stopped records an unknown outcome at once, but may go on until the longest timeout.
+        let timeout_us = operation.start_us + PATIENT_TIMEOUT.0;
+        let last_attempt_us = operation.gave_up_us.map(|gave_up_us| gave_up_us.max(timeout_us));
+        let end_us = operation.end_us.or(last_attempt_us).unwrap_or(u64::MAX);
+        if operation.start_us > until_us || end_us <= from_us && from_us > 0 {
+            continue;
+        }
+
+        let mut operation = operation.clone();
+        if from_us > 0 {
+            operation.start_us = operation.start_us.max(from_us + 1);
+            operation.gave_up_us = last_attempt_us;
+        }
+        // A later cluster gave the response. An earlier attempt may have taken effect in this one, too.
+        if end_us > until_us && operation.is_done() {
+            let outcome = if operation.action == Action::Get { Outcome::Failed } else { Outcome::Unknown };
+            let period_us = (operation.start_us, until_us);
+            operation = Operation::new(operation.client, operation.key, operation.action, period_us, outcome);
+        }
+        history.push(operation);
+    }
+    history
+}
+
+fn of_cluster(number: usize, text: &str) -> String {
+    format!("cluster {number}: {text}")
+}
+
+fn is_failure(verdict: Verdict) -> bool {
+    !matches!(verdict, Verdict::Verified | Verdict::Vacuous)
+}
+
+/// Returns whether a later cluster's verdict says more about the run than the one so far. A cluster that did nothing,
+/// because it was soon replaced, does not make the run vacuous.
+fn replaces(later: Verdict, so_far: Verdict) -> bool {
+    so_far == Verdict::Vacuous || (is_failure(later) && so_far.worse(later) != so_far)
+}

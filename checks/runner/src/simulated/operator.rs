@@ -1,0 +1,57 @@
+//! Procedures of an operator, on simulated machines.
+
+use raftlab_core::NodeId;
+use raftlab_node::kv::{Bytes, SESSIONS_MAX};
+use raftlab_scenario::Procedure;
+use raftlab_sim::Simulation;
+use raftlab_units::Failure;
+
+use super::Simulated;
+use crate::backend::Operator;
+use crate::record::Fact;
+use crate::record::clusters::Backup;
+
+impl Operator for Simulated {
+    fn carry_out(&self, procedure: &Procedure) -> Result<(), Failure> {
+        let inner = &mut *self.inner();
+        let simulation = &mut inner.simulation;
+        match procedure {
+            Procedure::SaveBackup(server) => self.run.add(Fact::Backup(save_backup(simulation, *server)?)),
+            Procedure::Restore(servers) => {
+                if !simulation.restore(servers) {
+                    return Err(Failure::data("there is no backup: `save-backup` first"));
+                }
+            }
+            Procedure::NewCluster { servers, absent } => simulation.new_cluster(servers, absent),
+            Procedure::Relocate(servers) => simulation.relocate(servers),
+            // The simulator itself reports a start that fails without a reason.
+            Procedure::Boot(server) => {
+                if let Err(error) = simulation.start(*server) {
+                    self.run.add(Fact::Note(format!("skipped: {error}")));
+                }
+            }
+            Procedure::Halt(server) => _ = simulation.stop(*server),
+        }
+
+        if procedure.founders().is_some() {
+            inner.earlier_journals.push(inner.recorder.take());
+        }
+        Ok(())
+    }
+}
+
+fn save_backup(simulation: &mut Simulation, server: NodeId) -> Result<Backup, Failure> {
+    // A log does not record this limit, so its entries would be applied with another one.
+    if simulation.spec().sessions_max != SESSIONS_MAX {
+        return Err(Failure::usage(
+            "a backup needs the sessions of real servers: leave out `--max-sessions`",
+        ));
+    }
+    let backup = simulation
+        .save_backup(server)
+        .map_err(|error| Failure::data(format!("the directory of {server} gives no backup: {error}")))?;
+
+    let text = |bytes: &Bytes| String::from_utf8_lossy(&bytes.0).into_owned();
+    let values = backup.store.pairs().map(|(key, pair)| (text(key), text(&pair.value))).collect();
+    Ok(Backup { server, cluster: backup.cluster, complete_until_us: backup.complete_until.0, values })
+}

@@ -21,7 +21,7 @@ pub use self::network::FLAPS;
 pub use self::processes::silent;
 use crate::evidence::{Confidence, Evidence, STRONG, Sign};
 use crate::facts::{Data, Facts};
-use crate::repair::Plan;
+use crate::repair::{Plan, Risk};
 use crate::table::{Cause, TABLE};
 
 /// A function that collects evidence for and against a cause.
@@ -111,18 +111,41 @@ pub fn assess(facts: &Facts, has_impact: bool) -> Vec<Assessment> {
         one.evidence.missing = one.evidence.missing.filter(|_| one.evidence.score() < STRONG);
         one.confidence = one.evidence.confidence();
     }
-    let roots: Vec<&Cause> = all.iter().filter(|one| one.is_named()).map(|one| one.cause).collect();
-    for one in all.iter_mut().filter(|one| one.is_named()) {
-        let reasons = roots.iter().filter(|root| root.leads_to.contains(&one.cause.name));
-        one.follows_from = reasons.map(|root| root.name.as_str()).collect();
-        one.plan = Plan::of(one.cause, &one.evidence.servers, facts.system, &facts.input);
-    }
+    plan_repairs(&mut all, facts);
     // A fatal message has one line, and a slow disk has thousands. So among the stated causes, the table's order decides.
     all.sort_by_key(|one| {
         let rank = if one.is_named() && !one.is_measured() { i32::MAX } else { one.evidence.score() };
         (!one.is_named(), one.follows_from.len(), Reverse(rank))
     });
     all
+}
+
+/// Tells the named causes from their consequences, and gives each a plan that says what it leaves to do.
+fn plan_repairs(all: &mut [Assessment], facts: &Facts) {
+    let named: Vec<usize> = (0..all.len()).filter(|index| all[*index].is_named()).collect();
+    for &index in &named {
+        let roots = named.iter().map(|root| &all[*root]).filter(|root| root.explains(&all[index], facts));
+        all[index].follows_from = roots.map(|root| root.cause.name.as_str()).collect();
+    }
+
+    for &index in &named {
+        let Assessment { cause, evidence, .. } = &all[index];
+        let mut remaining = Vec::new();
+        if cause.risk.is_some_and(Risk::destroys) && cause.risk != Some(Risk::Disarm) {
+            remaining
+                .extend(evidence.servers.iter().skip(1).map(|server| format!("{} at {server}", cause.name)));
+        }
+        for other in named.iter().filter(|other| **other != index).map(|other| &all[*other]) {
+            // The repair of a server also starts it.
+            let is_started = other.cause.name == "server-down" && other.evidence.servers == evidence.servers;
+            remaining
+                .extend((other.follows_from.is_empty() && !is_started).then(|| other.cause.name.clone()));
+        }
+
+        let mut plan = Plan::of(cause, &evidence.servers, facts.system, &facts.input);
+        plan.end_with_diagnosis(&remaining);
+        all[index].plan = plan;
+    }
 }
 
 /// Strengthens the possible causes that would explain a lost majority, unless servers that are down explain it.
@@ -204,6 +227,27 @@ impl Assessment {
         self.evidence.at(&stated.servers).pro.extend(stated.pro);
         self.evidence.contra.extend(stated.contra);
         self.is_stated = true;
+    }
+
+    /// Returns whether another cause is a consequence of this one.
+    fn explains(&self, other: &Assessment, facts: &Facts) -> bool {
+        if !self.cause.leads_to.contains(&other.cause.name) {
+            return false;
+        }
+        if !["server-down", "leader-died"].contains(&other.cause.name.as_str()) {
+            return true;
+        }
+
+        // A member runs on with different data, unless its log says otherwise.
+        if self.cause.name == "data-differs" {
+            return facts.current("data-differs").any(|line| messages::is_last_word(facts, line));
+        }
+
+        // One member's fault does not stop another. Only the list of members shows that two names are not the same server.
+        let is_member = |name: &String| facts.input.cluster.listed().any(|member| member.alias == *name);
+        let are_members = |servers: &[String]| !servers.is_empty() && servers.iter().all(is_member);
+        let are_apart = self.evidence.servers.iter().all(|server| !other.evidence.servers.contains(server));
+        !(are_apart && are_members(&self.evidence.servers) && are_members(&other.evidence.servers))
     }
 
     pub(crate) fn is_named(&self) -> bool {

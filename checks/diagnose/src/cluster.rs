@@ -22,6 +22,8 @@ pub struct Cluster {
     pub revision: Option<u64>,
     /// Set if the data of some member could not be compared: which, and why not.
     pub uncompared: Option<String>,
+    /// True if the user has turned the comparison off.
+    pub skips_hashes: bool,
     /// The revision up to which the history is compacted, if that is known.
     pub compact_revision: Option<u64>,
 }
@@ -41,7 +43,8 @@ pub struct Member {
     pub state: MemberState,
     /// Summary of its data. `None` if that was not compared.
     pub digest: Option<Digest>,
-    /// Whether its data is that of a majority. `None` if it was not compared, or if no majority agrees.
+    /// Whether its data is that of a majority. `None` if it was not compared, if no majority agrees, or if another member
+    /// is ahead of that majority.
     pub has_good_data: Option<bool>,
     /// True if it gets the log, but has no vote.
     pub is_learner: bool,
@@ -146,20 +149,46 @@ impl Cluster {
         self.is_listed && self.listed().all(|member| member.has_good_data == Some(true))
     }
 
-    /// Stores the digests, by the members' IDs, and marks the data of a majority as good.
+    /// Returns the members that take part in Raft, and whose data was not compared.
+    pub fn unchecked(&self) -> impl Iterator<Item = &Member> {
+        let is_compared = |member: &Member| member.digest.is_some() || member.has_good_data.is_some();
+        self.listed().filter(move |member| member.is_active() && !is_compared(member))
+    }
+
+    /// Returns whether the comparison was tried, and has left out a member that works.
+    pub fn is_comparison_incomplete(&self) -> bool {
+        self.uncompared.is_some() && !self.skips_hashes && self.unchecked().next().is_some()
+    }
+
+    /// Returns the digest that a majority shares.
     ///
     /// The majority is one of all voters: two equal hashes among five members prove nothing about the other three.
+    pub fn majority_digest(&self) -> Option<Digest> {
+        let votes_for = |digest: &Digest| {
+            self.members.iter().filter(|member| member.is_voter() && member.digest == Some(*digest)).count()
+        };
+        let mut digests = self.members.iter().filter_map(|member| member.digest);
+        digests.find(|digest| votes_for(digest) >= self.majority())
+    }
+
+    /// Returns the members that the same entries have led to a later revision than the majority.
+    pub fn ahead(&self) -> Vec<&Member> {
+        let Some(common) = self.majority_digest() else { return Vec::new() };
+        let is_ahead = |digest: Digest| digest.last_revision > common.last_revision;
+        self.members.iter().filter(|member| member.digest.is_some_and(is_ahead)).collect()
+    }
+
+    /// Stores the digests, by the members' IDs, and marks the data of a majority as good.
+    ///
+    /// No data is good if a member is ahead of that majority: it may have the only copy of acknowledged writes.
     pub fn set_digests(&mut self, digests: &BTreeMap<String, Digest>) {
         for member in &mut self.members {
             member.digest = member.id.as_ref().and_then(|id| digests.get(id)).copied();
         }
 
-        let votes_for = |digest: &Digest| {
-            self.members.iter().filter(|member| member.is_voter() && member.digest == Some(*digest)).count()
-        };
-        let good = digests.values().find(|digest| votes_for(digest) >= self.majority());
+        let good = self.majority_digest().filter(|_| self.ahead().is_empty());
         for member in &mut self.members {
-            member.has_good_data = member.digest.zip(good).map(|(digest, good)| digest == *good);
+            member.has_good_data = member.digest.zip(good).map(|(digest, good)| digest == good);
         }
     }
 }

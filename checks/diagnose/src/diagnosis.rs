@@ -12,6 +12,7 @@ use serde::Serialize;
 use crate::causes::{Assessment, assess, earlier};
 use crate::cluster::{self, Member};
 use crate::evidence::Confidence;
+use crate::facts::troubles::troubles;
 use crate::facts::{Facts, grouped, listed, planned};
 use crate::impact::Impact;
 use crate::input::Input;
@@ -30,6 +31,9 @@ const LINES_MAX: usize = 20;
 
 const UNSUPPORTED: &str =
     "unsupported: this is not recognized as a log of etcd, Consul, Nomad, Vault or raftlab";
+
+const UNCOMPARED: &str =
+    "undecided: no fault shows, but the members' data may differ. --no-hashes leaves that question out";
 
 const UNNAMED: &str =
     "the system: no line shows it, so no commands are printed. Pass the log from the server's start on";
@@ -73,6 +77,8 @@ pub struct Diagnosis {
     pub read: Vec<String>,
     /// Time from the first scrape to the last, or that of the logs, in microseconds.
     pub observed_us: u64,
+    #[serde(skip)]
+    is_comparison_incomplete: bool,
 }
 
 /// State of a cluster, as far as its diagnosis can tell.
@@ -85,7 +91,7 @@ pub enum Health {
     NoFault,
     /// There is an impact, and at least one cause has enough evidence to be named.
     Explained,
-    /// There is an impact, and the data does not show why.
+    /// There is an impact, and the data does not show why. Or a member's data could not be compared with the others'.
     Undecided,
     /// The data is the log of another system, or nothing in it shows a supported one. It is not judged.
     Unsupported,
@@ -112,7 +118,10 @@ impl Health {
             Health::Explained
         } else if !has_impact && facts.is_confirmed() && facts.input.cluster.uncompared.is_none() {
             Health::Healthy
-        } else if has_impact || is_stated(Confidence::Possible) {
+        } else if has_impact
+            || is_stated(Confidence::Possible)
+            || facts.input.cluster.is_comparison_incomplete()
+        {
             Health::Undecided
         } else if origin == Origin::Unnamed {
             Health::Unsupported
@@ -164,10 +173,10 @@ impl Diagnosis {
             missing: facts.input.missing.clone(),
             read: facts.input.read.clone(),
             observed_us: facts.span.us(),
+            is_comparison_incomplete: facts.input.cluster.is_comparison_incomplete(),
         };
-        diagnosis.conclusion = diagnosis.conclude();
+        diagnosis.conclusion = diagnosis.conclude(&diagnosis.warnings);
         if !is_supported && health != Health::Unsupported {
-            diagnosis.conclusion += ". The system is unknown, and may be unsupported";
             diagnosis.unconfirmed.push(UNNAMED.into());
         }
         diagnosis.hide(&facts.input.secrets);
@@ -187,7 +196,14 @@ impl Diagnosis {
         matches!(self.health, Health::Explained | Health::Undecided)
     }
 
-    fn conclude(&self) -> String {
+    /// Returns the result in one line, with these warnings.
+    pub(crate) fn conclude(&self, warnings: &[String]) -> String {
+        let is_unnamed = self.system.is_none() && self.health != Health::Unsupported;
+        let doubt = if is_unnamed { ". The system is unknown, and may be unsupported" } else { "" };
+        self.verdict(warnings) + doubt
+    }
+
+    fn verdict(&self, warnings: &[String]) -> String {
         let part = |label: &str, items: &[String]| {
             if items.is_empty() { String::new() } else { format!("{label}{}", items.join("; ")) }
         };
@@ -195,6 +211,7 @@ impl Diagnosis {
             Health::Healthy => "the cluster is healthy",
             Health::NoFault if self.earlier.is_empty() => "no fault in this data",
             Health::NoFault => "no fault at the end of this data",
+            Health::Undecided if self.impact.is_empty() && self.is_comparison_incomplete => UNCOMPARED,
             Health::Undecided => "undecided: something is wrong, but the data does not show why",
             Health::Unsupported => return UNSUPPORTED.into(),
             Health::Explained => {
@@ -207,7 +224,7 @@ impl Diagnosis {
                 return format!("{}{}{therefore}{effects}", named[0], part("; also ", &others));
             }
         };
-        let warnings = part(". Warning: ", &self.warnings);
+        let warnings = part(". Warning: ", warnings);
         format!(
             "{state}{warnings}{}{}",
             part(". Earlier: ", &self.earlier),
@@ -222,7 +239,7 @@ impl Diagnosis {
         let lists = [&mut self.notes, &mut self.unconfirmed, &mut self.missing, &mut self.read];
         let lists = lists.into_iter().chain([&mut self.impact, &mut self.warnings, &mut self.earlier]);
         let errors = self.errors.iter_mut().map(|(_, line)| line).chain(&mut self.last_fatal);
-        let errors = errors.chain([&mut self.conclusion]);
+        let errors = errors.chain([&mut self.conclusion]).chain(&mut self.planned);
         for text in signs.map(|sign| &mut sign.text).chain(lists.flatten()).chain(errors) {
             *text = hide(text, secrets);
         }
@@ -264,23 +281,31 @@ impl Diagnosis {
 /// Returns each warning once, after the servers that it is about.
 fn warnings(facts: &Facts) -> Vec<String> {
     let groups = grouped(facts.input.warnings.iter().map(|warning| (&warning.text, &warning.server)));
-    let describe = |(text, servers): (&String, Vec<&String>)| match listed(servers) {
-        servers if servers.is_empty() => text.clone(),
-        servers => format!("at {servers}, {text}"),
+    let describe = |(text, mut servers): (&String, Vec<&String>)| {
+        servers.sort();
+        match listed(servers) {
+            servers if servers.is_empty() => text.clone(),
+            servers => format!("at {servers}, {text}"),
+        }
     };
     groups.into_iter().map(describe).collect()
 }
 
-/// Returns the most frequent patterns of warnings and errors in all logs.
+/// Returns the most frequent patterns of warnings and errors in all logs. Those that nothing excuses come first.
 fn errors(facts: &Facts) -> Vec<(u64, String)> {
     let mut sums = BTreeMap::new();
     let all = facts.input.logs.iter().flat_map(|log| &log.errors);
     for (pattern, errors) in all.filter(|(_, errors)| errors.level < Level::Fatal) {
         sums.entry(pattern).or_insert((0, &errors.first)).0 += errors.count;
     }
-    let mut sums: Vec<_> = sums.into_values().collect();
-    sums.sort_by_key(|(count, _)| Reverse(*count));
-    sums.into_iter().take(ERRORS_MAX).map(|(count, first)| (count, first.to_string())).collect()
+    let mut sums: Vec<_> = sums.into_iter().collect();
+    let troubles = troubles(facts);
+    let is_trouble = |pattern: &String| {
+        let mut same = facts.input.logs.iter().filter_map(|log| log.errors.get(pattern));
+        same.any(|errors| troubles.iter().any(|trouble| std::ptr::eq(trouble.errors, errors)))
+    };
+    sums.sort_by_cached_key(|(pattern, (count, _))| Reverse((is_trouble(pattern), *count)));
+    sums.into_iter().take(ERRORS_MAX).map(|(_, (count, first))| (count, first.to_string())).collect()
 }
 
 /// Formats the diagnosis: the cause first, the evidence below, and what to do last.
@@ -304,7 +329,9 @@ impl Display for Diagnosis {
         let fatal = self.last_fatal.iter().filter(|line| is_open || self.has_fault() && !is_quoted(line));
         section(f, "last fatal line", fatal)?;
         let errors = self.errors.iter().filter(|_| is_open);
-        section(f, "most frequent errors", errors.map(|(count, line)| format!("{count:>5} ×  {line}")))?;
+        let title =
+            if self.health == Health::NoFault { "logged without impact" } else { "most frequent errors" };
+        section(f, title, errors.map(|(count, line)| format!("{count:>5} ×  {line}")))?;
         self.write_others(f)?;
         section(f, "measured", self.symptoms.iter().map(|line| format!("{:14}  {}", line.what, line.text)))?;
         section(f, "not seen", self.missing.iter().skip(is_open.into()))?;
@@ -322,6 +349,9 @@ impl Display for Diagnosis {
         first.plan.preface().try_for_each(|line| writeln!(f, "  {line}"))?;
         if next.iter().any(|step| step.loses.is_some() && step.command.is_some()) {
             writeln!(f, "  Run one command at a time. If one fails, do not go on with the next.")?;
+            if next.iter().any(|step| step.kind == StepKind::Repair && step.command.is_none()) {
+                writeln!(f, "  Some steps have no command. Do each by hand before the command after it.")?;
+            }
         }
         next.iter().try_for_each(|step| writeln!(f, "  {}", step.lines(step.kind)))?;
         section(f, "if that is impossible", (1..).zip(last).map(|(number, step)| step.lines(number)))

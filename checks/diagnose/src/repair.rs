@@ -53,6 +53,8 @@ enum Condition {
     NotK3s,
     /// The alarm CORRUPT is raised, and after this repair all members have the same data.
     LastOdd,
+    /// The server does not run, so its data was not compared with that of the others.
+    Uncompared,
     /// The history has revisions that are not compacted, or that is not known.
     History,
 }
@@ -98,6 +100,9 @@ pub struct Plan {
     pub next: Vec<Step>,
     /// What the commands need besides, and the flags with which more steps would have one.
     pub hints: Vec<String>,
+    /// True if a step moves data whose path is not known.
+    #[serde(skip)]
+    lacks_path: bool,
 }
 
 /// A cluster, and the servers in it that a cause affects.
@@ -142,9 +147,28 @@ impl Plan {
             plan.hints.insert(0, format!("Export {variable} first: the commands do not repeat your secret."));
         }
         if matches!(plan.safety, Some(Safety::Unknown(_))) && cause.risk.is_some_and(Risk::destroys) {
-            plan.withhold_commands();
+            plan.hints.clear();
+            plan.withhold_commands(&[StepKind::Backup, StepKind::Repair]);
+        }
+
+        // With its old data in place, a server that was removed would not come back.
+        if plan.lacks_path {
+            plan.withhold_commands(&[StepKind::Repair]);
         }
         plan
+    }
+
+    /// Ends a repair with another diagnosis. `remaining` has the faults that it leaves.
+    pub(crate) fn end_with_diagnosis(&mut self, remaining: &[String]) {
+        let Some(last) = self.next.iter().rposition(|step| step.kind == StepKind::Repair) else { return };
+        let text = if remaining.is_empty() {
+            "Diagnose again, to confirm that nothing is left.".to_string()
+        } else {
+            format!("Diagnose again for the next repair: this one leaves {}.", remaining.join(" and "))
+        };
+        let step =
+            Step { kind: StepKind::Check, text, command: None, command_name: None, on: None, loses: None };
+        self.next.insert(last + 1, step);
     }
 
     /// Returns the sentences that come before the steps.
@@ -186,13 +210,26 @@ impl Plan {
                     step.on = template.there.then(|| values::machine(target));
                 }
                 Some(Err("unit")) => self.hint("For commands that use systemd, add --unit NAME."),
+                Some(Err("wal-path")) => {
+                    self.lacks_path = true;
+                    self.hint(&format!(
+                        "The repair has no commands without the absolute path of the write-ahead log of {}. Diagnose on \
+                         its machine, or with its log and --data-dir DIR.",
+                        target.name
+                    ));
+                }
                 Some(Err("data-dir")) if target.setup.supervisor != Supervisor::K3s => {
+                    self.lacks_path |= step.loses.is_some();
                     self.hint(&format!("For commands on the data of {}, add --data-dir DIR.", target.name));
                 }
                 _ => {}
             }
         }
-        self.next.push(step);
+
+        // A last resort is about the whole cluster, however many servers are affected.
+        if kind != StepKind::LastResort || !self.next.contains(&step) {
+            self.next.push(step);
+        }
     }
 
     fn hint(&mut self, text: &str) {
@@ -201,10 +238,9 @@ impl Plan {
         }
     }
 
-    /// Leaves only the words of the steps that change something.
-    fn withhold_commands(&mut self) {
-        self.hints.clear();
-        for step in self.next.iter_mut().filter(|step| step.kind != StepKind::Check) {
+    /// Leaves only the words of the steps of these kinds.
+    fn withhold_commands(&mut self, kinds: &[StepKind]) {
+        for step in self.next.iter_mut().filter(|step| kinds.contains(&step.kind)) {
             step.command = None;
             step.command_name = None;
             step.on = None;
@@ -219,7 +255,12 @@ impl Situation<'_> {
         let holds = |condition: &Condition| match condition {
             Condition::Leads => !cluster.is_listed || self.affected.iter().any(Member::leads),
             Condition::Listed => !cluster.is_listed || target.id.is_some(),
-            Condition::WalDir => target.setup.wal_dir.is_some(),
+            // A server that tells nothing is probably set up like the others.
+            Condition::WalDir => {
+                let others_have_one = cluster.members.iter().any(|member| member.setup.wal_dir.is_some());
+                target.setup.wal_dir.is_some() || target.setup.arguments.is_empty() && others_have_one
+            }
+            Condition::Uncompared => target.id.is_some() && target.digest.is_none(),
             Condition::K3s => target.setup.supervisor == Supervisor::K3s,
             Condition::NotK3s => target.setup.supervisor != Supervisor::K3s,
             Condition::LastOdd => {

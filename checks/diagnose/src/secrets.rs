@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use regex::Regex;
+use regex::{Captures, Regex};
 
 use crate::systems::regex;
 
@@ -16,23 +16,35 @@ static SECRET_NAME: LazyLock<Regex> =
     LazyLock::new(|| regex(&format!("(?i-u:{NAMES}|{COMMON_NAMES}){SUFFIX}$")));
 
 /// Text that follows the name of a secret, the password after a user's name, and the tokens of Vault, k3s and JWT.
+///
+/// The group of each alternative is what stays before the mask. `at` stays after it.
 static SECRET: LazyLock<Regex> = LazyLock::new(|| {
     let name = format!("(?i-u:(?:{NAMES}){SUFFIX})");
     let any_name = format!("(?i-u:(?:{NAMES}|{COMMON_NAMES}){SUFFIX})");
-    let label = format!(r#"(?:{any_name}(?:\\?["'])? ?[=:] ?|-{name} )"#);
+    // In a list of arguments, a comma stands between a flag and its value.
+    let comma = r#"\\?["'], ?"#;
+    let label = format!(r#"(?:{any_name}(?:\\?["'])? ?[=:] ?|-{name} |-{any_name}{comma})"#);
+    let user_label = format!(r#"(?:(?i-u:user(?:name)?)(?:[ =]|{comma}|\\?": ?)|[ "']-u(?:{comma}| ?))"#);
+    let account = "[A-Za-z0-9_.@-]+:";
 
-    let quoted = format!(r#"(?<quoted>{label}")(?:\\.|[^"])+|(?<escaped>{label}\\")[^"]+"#);
-    let enclosed = format!(r"(?<single>{label}')[^']+|(?<list>{label}\[)[^\]]+");
+    // Within quotes, a secret may have spaces. They may open before the value, the account, or the whole argument.
+    let flag = format!("-[a-z_-]*(?:{name}=|user={account})");
+    let opening = |quote: &str| {
+        format!("({label}{quote}|{user_label}(?:{quote}{account}|{account}{quote})|{quote}{flag})")
+    };
+    let quoted = format!(r#"{}(?:\\.|[^"])+|{}[^"]+"#, opening("\""), opening(r#"\\""#));
+    let enclosed = format!(r"{}[^']+|({label}\[)[^\]]+", opening("'"));
+
     let scheme = "(?:Basic |Bearer )?";
-    let plain = format!(
-        r#"(?<plain>{any_name}={scheme}|{name}(?: = |: ?){scheme}|-[a-z_-]*{name} |Bearer |/acl/token/)[^ "]+"#
-    );
-    let login = r#"(?<login>(?:(?i-u:user(?:name)?)[ =]| -u ?)\\?["']?[A-Za-z0-9_.@-]+:)[^ "]+"#;
-    let user = r#"(?<user>[A-Za-z0-9_/]:)[^ /:@][^ "]*(?<at>@)"#;
-    let pem = r"(?<pem>PRIVATE KEY-----).+";
+    let word = r#"(?:\\ |[^ "])+"#;
+    let plain =
+        format!("({any_name}={scheme}|{name}(?: = |: ?){scheme}|-[a-z_-]*{name} |Bearer |/acl/token/){word}");
+    let login = format!("({user_label}{account}){word}");
+    let user = r#"([A-Za-z0-9_/]:)[^ /:@][^ "]*(?<at>@)"#;
+    let pem = r"(PRIVATE KEY-----).+";
     let bare = "hv[sbr]\\.[A-Za-z0-9_-]{20,}|[sb]\\.[A-Za-z0-9]{24,}|K10[0-9a-f]{64}[^ ]*|eyJ[A-Za-z0-9_.-]{30,}|\
                 A[KS]IA[A-Z0-9]{16}";
-    regex(&[&quoted, &enclosed, &plain, login, user, pem, bare].join("|"))
+    regex(&[&quoted, &enclosed, &plain, &login, user, pem, bare].join("|"))
 });
 
 /// Returns whether a field with this name holds a secret.
@@ -43,7 +55,10 @@ pub fn is_secret_name(name: &str) -> bool {
 /// Returns the text with `***` in place of everything that looks like a secret, and of the `known` ones.
 pub fn hide(text: &str, known: &[String]) -> String {
     let text = known.iter().fold(text.to_string(), |text, secret| text.replace(secret, "***"));
-    let masked = "${quoted}${escaped}${single}${list}${plain}${login}${user}${pem}***${at}";
+    let masked = |found: &Captures<'_>| {
+        let before = found.iter().skip(1).flatten().next().map_or("", |group| group.as_str());
+        format!("{before}***{}", found.name("at").map_or("", |group| group.as_str()))
+    };
     SECRET.replace_all(&text, masked).into_owned()
 }
 

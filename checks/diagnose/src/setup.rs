@@ -4,6 +4,7 @@
 //! in words.
 
 use std::fs;
+use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
 use regex::Regex;
@@ -122,6 +123,38 @@ impl Setup {
             };
             *setting = is_whole.then(|| value.to_string());
         }
+    }
+
+    /// Sets the absolute path of the data directory. Beside a relative one, it shows the working directory, too.
+    pub fn set_data_dir(&mut self, absolute: &str) {
+        let relative = self.data_dir.as_deref().filter(|dir| !dir.starts_with('/'));
+        let suffix = relative.map(|dir| format!("/{}", dir.trim_start_matches("./").trim_end_matches('/')));
+        if let Some(base) = suffix.and_then(|suffix| absolute.trim_end_matches('/').strip_suffix(&suffix)) {
+            self.resolve_paths(Path::new(&format!("{base}/")));
+        }
+        self.data_dir = Some(absolute.to_string());
+    }
+
+    /// Makes relative paths absolute, given the server's working directory.
+    pub fn resolve_paths(&mut self, working_dir: &Path) {
+        for dir in [&mut self.data_dir, &mut self.wal_dir].into_iter().flatten().filter(|dir| !dir.is_empty())
+        {
+            *dir = working_dir.join(&dir).display().to_string();
+        }
+    }
+
+    /// Returns the working directory of the process on this machine that has this command line.
+    pub fn local_working_dir(&self) -> Option<PathBuf> {
+        let command_line = self.arguments.join("\0") + "\0";
+        let our_mounts = fs::read_link("/proc/self/ns/mnt").ok()?;
+        fs::read_dir("/proc").ok()?.flatten().find_map(|process| {
+            let path = process.path();
+            fs::read_to_string(path.join("cmdline")).ok().filter(|found| *found == command_line)?;
+
+            // The paths in a container are not those of the machine.
+            fs::read_link(path.join("ns/mnt")).ok().filter(|mounts| *mounts == our_mounts)?;
+            fs::read_link(path.join("cwd")).ok()
+        })
     }
 
     /// Returns these settings, completed by those from another source.

@@ -9,13 +9,16 @@ use crate::diagnosis::{Diagnosis, Health};
 use crate::evidence::Confidence;
 use crate::input::live::client::authority;
 use crate::repair::{Plan, StepKind};
-use crate::secrets::shorten;
+use crate::secrets::{hide, shorten};
 
 /// Number of rows of the terminal that the short report may take.
 const ROWS_MAX: usize = 20;
 
 /// Number of members that the short report lists. Those with a problem come first.
 const MEMBERS_MAX: usize = 5;
+
+/// Number of warnings that the short report lists if there is no fault.
+const WARNINGS_MAX: usize = 4;
 
 /// Number of columns of a name in the table of members.
 const NAME_WIDTH_MAX: usize = 21;
@@ -68,12 +71,12 @@ impl Budget {
     }
 
     /// Returns the first few items, each after a label, and says how many more there are.
-    fn take_list(&mut self, label: &str, items: &[String], count_max: usize) -> String {
+    fn take_list(&mut self, label: &str, items: &[String], count_max: usize, rows_max: usize) -> String {
         let mut text = String::new();
         for (index, item) in items.iter().enumerate().take(count_max) {
             let more = if index + 1 == count_max { items.len() - count_max } else { 0 };
             let more = if more > 0 { format!(" ({more} more with -v)") } else { String::new() };
-            text += &self.take_shortened(&format!("{label}  {item}{more}"), 2);
+            text += &self.take_shortened(&format!("{label}  {item}{more}"), rows_max);
         }
         text
     }
@@ -92,34 +95,40 @@ impl Diagnosis {
 
         // The last row points to the rest.
         let mut budget = Budget { page, rows: ROWS_MAX - 1 };
-        let verdict = budget.take_shortened(&format!("DIAGNOSIS {}", self.conclusion), 3);
+        let verdict = budget.take_shortened(&format!("DIAGNOSIS {}", hide(&self.conclude(&[]), &[])), 3);
         let members = budget.take(&member_table(&self.members, MEMBERS_MAX).join("\n")).unwrap_or_default();
 
-        // Other verdicts have the warnings in them, unless they were shortened.
-        let needs_warnings = self.health == Health::Explained || verdict.contains('…');
-        let warnings = budget.take_list("warning", &self.warnings, needs_warnings.into());
+        // Each warning has rows of its own: shortened together, one would get the date of another.
+        let warnings = if self.has_fault() {
+            budget.take_list("warning", &self.warnings, 1, 2)
+        } else {
+            budget.take_list("warning", &self.warnings, WARNINGS_MAX, 3)
+        };
 
         // A limit changes what the verdict means, so it comes before the advice unless there is a cause to act on.
         let mut limits =
-            budget.take_list("not confirmed", &self.unconfirmed, if first.is_some() { 0 } else { 2 });
+            budget.take_list("not confirmed", &self.unconfirmed, if first.is_some() { 0 } else { 2 }, 3);
         let (action, steps_shown) =
             first.map(|cause| first_action(&cause.plan, &mut budget)).unwrap_or_default();
         let title = first.map(|cause| budget.take_shortened(&format!("  {}", cause.cause.title), 2));
-        let evidence = budget.take_list("  for", &self.main_evidence(), 1);
-        limits += &budget.take_list("not confirmed", &self.unconfirmed, first.is_some().into());
+        let evidence = budget.take_list("  for", &self.main_evidence(), 1, 2);
+        limits += &budget.take_list("not confirmed", &self.unconfirmed, first.is_some().into(), 2);
 
         let mut clues = String::new();
         if is_open {
             let errors: Vec<String> =
                 self.errors.iter().map(|(count, line)| format!("{count} × {line}")).collect();
-            clues += &budget.take_list("collect next", &self.missing[..self.missing.len().min(1)], 1);
-            clues.insert_str(0, &budget.take_list("errors", &errors, 2));
-            clues.insert_str(0, &budget.take_list("last fatal line", self.last_fatal.as_slice(), 1));
+            clues += &budget.take_list("collect next", &self.missing[..self.missing.len().min(1)], 1, 2);
+            clues.insert_str(
+                0,
+                &budget.take_list("errors", &errors, if self.health == Health::NoFault { 0 } else { 2 }, 2),
+            );
+            clues.insert_str(0, &budget.take_list("last fatal line", self.last_fatal.as_slice(), 1, 2));
         }
         let findings = if self.has_fault() {
-            budget.take_list("impact", &self.impact, 1)
+            budget.take_list("impact", &self.impact, 1, 2)
         } else {
-            budget.take_list("confirmed", &self.confirmed, 3)
+            budget.take_list("confirmed", &self.confirmed, 3, 2)
         };
 
         let rest = match first.map_or(0, |cause| cause.plan.next.len() - steps_shown) {
@@ -189,7 +198,10 @@ pub fn member_table(members: &[Member], count_max: usize) -> Vec<String> {
     }
 
     let is_listed = members.iter().any(|member| member.id.is_some());
-    let rows: Vec<[String; 5]> = shown.iter().map(|member| cells(member, is_listed)).collect();
+    let revisions = || members.iter().filter_map(|member| member.digest?.last_revision);
+    let shows_revision = revisions().min() != revisions().max();
+    let rows: Vec<[String; 5]> =
+        shown.iter().map(|member| cells(member, is_listed, shows_revision)).collect();
     let mut lines = vec![String::new(); rows.len() + 1];
     for (column, heading) in ["MEMBER", "ADDRESS", "ROLE", "STATE", "DATA"].into_iter().enumerate() {
         let cells = || rows.iter().map(|row| row[column].as_str());
@@ -207,18 +219,22 @@ pub fn member_table(members: &[Member], count_max: usize) -> Vec<String> {
     lines.iter().map(|line| line.trim_end().to_string()).filter(|line| !line.is_empty()).collect()
 }
 
-fn cells(member: &Member, is_listed: bool) -> [String; 5] {
+fn cells(member: &Member, is_listed: bool, shows_revision: bool) -> [String; 5] {
     let address = member.url.as_deref().map(authority).filter(|it| *it != member.name);
     let role = match member.role {
         _ if is_listed && member.id.is_none() => "no member".to_string(),
         _ if member.is_learner => "learner".to_string(),
         role => role.map(|role| role.to_string()).unwrap_or_default(),
     };
-    let data = match (member.digest, member.has_good_data) {
-        (None, _) => String::new(),
-        (Some(_), Some(true)) => "good".to_string(),
-        (Some(_), Some(false)) => "DIFFERS".to_string(),
-        (Some(digest), None) => digest.hash.map_or("differs".into(), |hash| format!("hash {hash}")),
+    let revision = member.digest.and_then(|digest| digest.last_revision).filter(|_| shows_revision);
+    let data = match (member.digest, member.has_good_data, revision) {
+        (None, ..) => String::new(),
+        (_, Some(true), None) => "good".to_string(),
+        (_, Some(true), Some(revision)) => format!("good, rev. {revision}"),
+        (_, Some(false), None) => "DIFFERS".to_string(),
+        (_, Some(false), Some(revision)) => format!("DIFFERS, rev. {revision}"),
+        (_, None, Some(revision)) => format!("revision {revision}"),
+        (Some(digest), None, None) => digest.hash.map_or("differs".into(), |hash| format!("hash {hash}")),
     };
     [clipped(&member.name), clipped(address.unwrap_or_default()), role, member.state.to_string(), data]
 }

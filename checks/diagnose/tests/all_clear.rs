@@ -3,7 +3,7 @@
 use std::fs;
 
 use raftlab_diagnose::evidence::Confidence;
-use raftlab_diagnose::{Diagnosis, Health};
+use raftlab_diagnose::{Diagnosis, Health, Page};
 use raftlab_units::exit;
 use serde_json::json;
 
@@ -43,6 +43,18 @@ fn unknown_trouble_is_undecided() {
         &["W | mvcc: the moon is full"; 3],
         &[&[STARTED][..], &["W | mvcc: the moon is full"; 9]].concat(),
         &["W | etcdserver: waiting for ReadIndex response took too long, retrying"; 3],
+        &[
+            "W | mvcc: wobbly node=web-a dc=east",
+            "W | mvcc: wobbly node=web-b dc=west",
+            "W | mvcc: wobbly node=web-c dc=north",
+        ],
+        &[
+            "W | mvcc: widget alpha is wobbly",
+            "W | mvcc: widget beta is wobbly",
+            "W | mvcc: widget gamma is wobbly",
+        ],
+        &["ERROR: [core] grpc: server failed to encode response", ELECTED],
+        &[r#"{"level":"dpanic","msg":"odd number of arguments"}"#],
         &["I | traceutil: trace[1] range duration=9.2s"],
         &["W | v3rpc: request stats time spent=1m2.5s"],
         &["I | http: \"GET /health HTTP/1.1\" 500 21"],
@@ -79,6 +91,8 @@ fn the_logs_of_healthy_clusters_are_clean() {
     for system in ["etcd-3.4", "etcd-3.5", "consul", "nomad", "vault"] {
         let diagnosis = diagnose(&[&fixture("healthy").join(system)]);
         assert_eq!(diagnosis.health.exit_code(), exit::OK, "{system}: {diagnosis}");
+        let summary = diagnosis.summary(Page { width: 80, fit: str::to_string });
+        assert!(!summary.contains("\nerrors"), "{summary}");
         assert!(diagnosis.earlier.is_empty() && !diagnosis.planned.is_empty(), "{system}: {diagnosis}");
     }
 }
@@ -166,6 +180,11 @@ fn the_log_of_another_system_is_unsupported() {
         "2026-01-10T10:00:00.000Z [INFO]  raft: entering leader state: leader=\"Node at a:4002 [Leader]\"",
         "[2026/01/10 10:00:00.100 +00:00] [WARN] [wal.go:1] [\"slow fdatasync\"] [path=/pd/etcd]",
         "I0110 10:00:00.000000 1 log.go:34] 3 is starting a new election at term 5",
+        "2026-01-10 10:00:01,000 ERROR: Error communicating with DCS\n\
+         etcd.EtcdException: etcdserver: mvcc: database space exceeded\netcd.EtcdException: again",
+        "Jan 10 10:00:00 n1 patroni[2]: etcdserver: mvcc: database space exceeded",
+        "==> OpenBao server started!\n2026-01-10T10:00:00.000Z [INFO]  core: vault is sealed",
+        "Jan 10 10:00:00 n1 bao[2]: 2026-01-10T10:00:00.000Z [INFO]  core: vault is sealed",
         "Jan 10 10:00:00 n1 nginx[2]: bind: address already in use",
         r#"{"level":"error","time":"2026-01-10T10:00:00Z","msg":"failed to heartbeat to","peer":"a:8300"}"#,
     ];
@@ -200,6 +219,21 @@ fn the_log_of_another_system_beside_a_supported_one_is_left_out() {
 fn secrets_of_any_name_are_masked() {
     let output = json!(incident("secrets")).to_string();
     assert!(output.contains("passphrase=***") && !output.contains("SEKRIT"), "{output}");
+}
+
+#[test]
+fn secrets_in_quotes_and_in_lists_of_arguments_are_masked() {
+    for text in [
+        r#"args=["--user","root:SEKRIT","--password","SEKRIT SEKRIT"]"#,
+        r#"args=[\"-u\", \"root:SEKRIT SEKRIT\", \"--token\", \"SEKRIT\"]"#,
+        r#"args=["--user=root:SEKRIT SEKRIT","--api-key=SEKRIT SEKRIT"]"#,
+        "args=['--user', 'root:SEKRIT SEKRIT', '--password', 'SEKRIT']",
+        "--user 'root:SEKRIT SEKRIT' --user=root:'SEKRIT SEKRIT'",
+        r#"--user "root:SEKRIT SEKRIT" -u root:SEKRIT\ SEKRIT"#,
+    ] {
+        let output = json!(of_log("arguments", etcd(&[&format!("E | hook: {text}")]))).to_string();
+        assert!(output.contains("***") && !output.contains("SEKRIT"), "{text}: {output}");
+    }
 }
 
 #[test]

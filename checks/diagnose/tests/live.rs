@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 
-use raftlab_diagnose::{Credentials, Diagnosis, Health, Input, Options};
+use raftlab_diagnose::{Credentials, Diagnosis, Health, Input, Options, Page};
 use raftlab_units::{Failure, exit};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -240,6 +240,13 @@ fn a_certificate_that_expires_soon_is_a_warning() {
         let diagnosis = run(&[&server.address], certificates("ca.pem"), &[]).unwrap();
         assert_eq!((diagnosis.health, diagnosis.warnings.len()), (Health::Healthy, warnings), "{diagnosis}");
         assert_eq!(diagnosis.conclusion.contains("the certificate expires on"), warnings == 1, "{diagnosis}");
+
+        // No date is cut out, or ends up with another warning.
+        let mut diagnosis = diagnosis;
+        diagnosis.warnings =
+            ["a", "b", "c"].map(|name| format!("{} expires on {name}", "word ".repeat(20))).into();
+        let summary = diagnosis.summary(Page { width: 80, fit: str::to_string });
+        assert!(diagnosis.warnings.iter().all(|warning| summary.contains(warning)), "{summary}");
     }
 }
 

@@ -18,10 +18,12 @@ pub struct Data {
     hash: u32,
     revision: u64,
     compact_revision: i64,
+    applied_index: u64,
     has_alarm: bool,
 }
 
-pub const SAME_DATA: Data = Data { hash: 1, revision: 9, compact_revision: -1, has_alarm: false };
+pub const SAME_DATA: Data =
+    Data { hash: 1, revision: 9, compact_revision: -1, applied_index: 20, has_alarm: false };
 const OTHER_DATA: Data = Data { hash: 2, ..SAME_DATA };
 
 /// Returns the pages of a member of etcd, without its peers.
@@ -32,7 +34,8 @@ pub fn etcd_member(id: u64, leads: bool, data: Data) -> Pages {
     );
     let header = json!({"member_id": id.to_string(), "revision": data.revision.to_string()});
     let errors = data.has_alarm.then_some(["alarm:CORRUPT "]);
-    let status = json!({"header": header, "raftAppliedIndex": "20", "errors": errors});
+    let status =
+        json!({"header": header, "raftAppliedIndex": data.applied_index.to_string(), "errors": errors});
     let hash =
         json!({"header": header, "hash": data.hash, "compact_revision": data.compact_revision.to_string()});
     vec![
@@ -45,13 +48,19 @@ pub fn etcd_member(id: u64, leads: bool, data: Data) -> Pages {
 
 /// Starts the leader n1 with the ID 1, and followers n2 and so on. One without data is down. Returns the leader.
 fn cluster(leader: Data, followers: &[Option<Data>]) -> Server {
+    cluster_of(etcd_member(1, true, leader), followers, "/var/lib/my etcd")
+}
+
+/// Starts a cluster whose leader has these pages, and in which all that run have this data directory.
+fn cluster_of(mut pages: Pages, followers: &[Option<Data>], data_dir: &str) -> Server {
+    let command_line = ("/debug/vars", 200, json!({"cmdline": ["etcd", "--data-dir", data_dir]}).to_string());
     let entry = |id: u64| json!({"ID": id.to_string(), "name": format!("n{id}"), "peerURLs": [format!("http://n{id}.invalid:2380")]});
-    let mut pages = etcd_member(1, true, leader);
     let mut members = vec![entry(1)];
     for (id, data) in (2..).zip(followers) {
         let mut member = entry(id);
         if let Some(data) = data {
-            let server = Server::start(None, etcd_member(id, false, *data));
+            let server =
+                Server::start(None, [etcd_member(id, false, *data), vec![command_line.clone()]].concat());
             member["clientURLs"] = json!([format!("http://{}", server.address)]);
         }
         members.push(member);
@@ -59,11 +68,7 @@ fn cluster(leader: Data, followers: &[Option<Data>]) -> Server {
         pages[0].2.extend([format!("etcd_network_active_peers{{Remote=\"{id}\"}} {is_active}\n")]);
     }
     pages.push(("/v3/cluster/member/list", 200, json!({"members": members}).to_string()));
-    pages.push((
-        "/debug/vars",
-        200,
-        json!({"cmdline": ["etcd", "--data-dir", "/var/lib/my etcd"]}).to_string(),
-    ));
+    pages.push(command_line);
     Server::start(None, pages)
 }
 
@@ -157,8 +162,84 @@ fn without_a_majority_of_equal_hashes_nobody_is_blamed() {
 fn hashes_from_different_compact_revisions_are_not_compared() {
     let compacted = Data { compact_revision: 5, ..OTHER_DATA };
     let diagnosis = of_cluster(SAME_DATA, &[Some(SAME_DATA), Some(compacted)]);
-    assert_eq!(diagnosis.health, Health::NoFault, "{diagnosis}");
-    assert_eq!(diagnosis.unconfirmed, ["the data of n3 was not compared: its compact revision differs"]);
+    assert_eq!(diagnosis.health, Health::Undecided, "{diagnosis}");
+    assert!(diagnosis.named().next().is_none(), "{diagnosis}");
+    assert!(diagnosis.unconfirmed[0].starts_with("the data of n3 was not compared: its compact revision"));
+}
+
+#[test]
+fn a_member_that_is_ahead_of_the_majority_is_not_replaced() {
+    for odd in [SAME_DATA, OTHER_DATA] {
+        let diagnosis = of_cluster(Data { revision: 11, ..odd }, &[Some(SAME_DATA); 2]);
+        assert_first(&diagnosis, "data-differs", &[]);
+        assert_no_repair(&diagnosis, "the majority is behind n1");
+        assert!(diagnosis.to_string().contains("n1 is at revision 11, and n2, n3 at 9"), "{diagnosis}");
+    }
+}
+
+#[test]
+fn a_member_that_may_be_ahead_is_not_replaced() {
+    let diagnosis = of_cluster(SAME_DATA, &[Some(SAME_DATA), Some(Data { applied_index: 21, ..OTHER_DATA })]);
+    assert_no_repair(&diagnosis, "Pause the clients");
+}
+
+#[test]
+fn nothing_is_safe_without_a_comparison() {
+    let leader = cluster(OTHER_DATA, &[Some(SAME_DATA), None]);
+    let options = Options { skips_hashes: true, ..options() };
+    assert_no_repair(&run(&[&leader.address, &log("uncompared", "n3.log", WIPED)], &options), "--no-hashes");
+
+    let only_down = run(&[&leader.address], &options);
+    assert!(matches!(only_down.causes[0].plan.safety, Some(Safety::Unknown(_))), "{only_down}");
+}
+
+#[test]
+fn a_server_error_at_the_hash_is_a_fault() {
+    let mut pages = etcd_member(1, true, SAME_DATA);
+    pages[3] = ("/v3/maintenance/hashkv", 500, "internal error".into());
+    let diagnosis = run(&[&cluster_of(pages, &[Some(SAME_DATA); 2], "/data").address], &options());
+    assert!(diagnosis.impact.iter().any(|line| line.contains("HTTP 500")), "{diagnosis}");
+}
+
+#[test]
+fn a_repair_goes_on_after_the_damaged_member_was_stopped() {
+    let alarmed = Data { has_alarm: true, ..SAME_DATA };
+    let site = Site { data_dir: Some("/data".into()), ..options().site };
+    let diagnosis = run(&[&cluster(alarmed, &[Some(alarmed), None]).address], &Options { site, ..options() });
+
+    assert_first(&diagnosis, "data-differs", &["n3"]);
+    assert!(commands(&diagnosis).1.contains("member remove 3"), "{diagnosis}");
+    assert!(diagnosis.named().all(|cause| cause.follows_from.is_empty()), "{diagnosis}");
+}
+
+#[test]
+fn a_member_is_not_removed_unless_its_data_can_be_moved() {
+    let leader = cluster_of(etcd_member(1, true, OTHER_DATA), &[Some(SAME_DATA); 2], "relative");
+    let diagnosis = run(&[&leader.address], &options());
+    assert_eq!(commands(&diagnosis).0, ["etcd.backup"]);
+    assert!(diagnosis.causes[0].plan.hints[0].contains("--data-dir"), "{diagnosis}");
+}
+
+#[test]
+fn a_start_after_an_unknown_fatal_error_is_not_called_safe() {
+    let path = log("unknown-end", "n3.log", "2026-01-10 10:00:00.0 C | etcdmain: widget 17 has exploded\n");
+    let diagnosis = run(&[&cluster(SAME_DATA, &[Some(SAME_DATA), None]).address, &path], &options());
+    let safety = &diagnosis.causes[0].plan.safety;
+    assert!(matches!(safety, Some(Safety::Unknown(why)) if why.contains("n3.log:1")), "{diagnosis}");
+}
+
+#[test]
+fn the_last_resort_is_printed_once() {
+    let missed = |peer: u8| {
+        format!(
+            "2026-01-10T10:00:00.000Z [WARN]  agent.server.raft: Election timeout reached, restarting election\n\
+             2026-01-10T10:00:01.000Z [ERROR] agent.server.raft: failed to make requestVote RPC: \
+             error=\"dial tcp 192.0.2.{peer}:8300: connect: connection refused\"\n"
+        )
+    };
+    let diagnosis = run(&[&log("resort", "n1.log", &(missed(2) + &missed(3)).repeat(5))], &options());
+    assert_first(&diagnosis, "majority-lost", &["192.0.2.2:8300", "192.0.2.3:8300"]);
+    assert_eq!(diagnosis.to_string().matches("Copy the data directory").count(), 1, "{diagnosis}");
 }
 
 #[test]
@@ -168,12 +249,14 @@ fn the_alarm_is_disarmed_only_if_all_members_agree() {
     assert_first(&stale, "stale-alarm", &[]);
     assert_eq!(commands(&stale).0, ["etcd.backup", "etcd.disarm"]);
 
-    assert_no_repair(&of_cluster(alarmed, &[Some(alarmed), None]), "not every member's data was compared");
+    let two_down = of_cluster(alarmed, &[Some(alarmed), Some(alarmed), None, None]);
+    assert_no_repair(&two_down, "not every member's data was compared");
 
     let damaged = Some(Data { hash: 2, ..alarmed });
     let two_odd = of_cluster(alarmed, &[damaged, damaged, Some(alarmed), Some(alarmed)]);
     let (names, _) = commands(&two_odd);
     assert!(names.contains(&"etcd.remove") && !names.contains(&"etcd.disarm"), "{two_odd}");
+    assert!(two_odd.to_string().contains("Diagnose again for the next repair"), "{two_odd}");
 }
 
 #[test]
@@ -201,7 +284,8 @@ const WIPED: &str = "2026-01-10 10:00:00.0 C | etcdserver: tocommit(500) is out 
 #[test]
 fn data_is_discarded_only_if_the_running_cluster_can_spare_it() {
     let path = log("spare", "n3.log", WIPED);
-    let with = |followers: &[Option<Data>]| run(&[&cluster(SAME_DATA, followers).address, &path], &options());
+    let with_dir = Options { site: Site { data_dir: Some("/data".into()), ..options().site }, ..options() };
+    let with = |followers: &[Option<Data>]| run(&[&cluster(SAME_DATA, followers).address, &path], &with_dir);
     let up = Some(SAME_DATA);
     assert!(commands(&with(&[up, None])).1.contains("member remove 3"));
     assert_no_repair(&with(&[None, None]), "last copy");

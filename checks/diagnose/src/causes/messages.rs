@@ -6,7 +6,7 @@ use std::net::SocketAddrV4;
 use raftlab_observe::Role;
 
 use super::Assessment;
-use crate::evidence::{DECISIVE, Evidence, STRONG};
+use crate::evidence::{DECISIVE, Evidence, STRONG, WEAK};
 use crate::facts::network::campaigns;
 use crate::facts::{Facts, Server, grouped, listed, planned};
 use crate::input::logs::log::LogLine;
@@ -301,7 +301,7 @@ pub fn stale_voters(facts: &Facts, evidence: &mut Evidence) {
     }
 }
 
-/// Lets the members' hashes overrule the logs, and finds a member that refuses to start because its data differs.
+/// Lets the members' hashes overrule the logs, and finds a member that has ended or was stopped because its data differs.
 pub fn data_differs(facts: &Facts, evidence: &mut Evidence) {
     let cluster = &facts.input.cluster;
     if cluster.agrees() {
@@ -312,14 +312,23 @@ pub fn data_differs(facts: &Facts, evidence: &mut Evidence) {
     // Such a member cannot be asked for its hash. It is the odd one only if all the others agree.
     let suspects: Vec<_> = cluster.listed().filter(|member| member.has_good_data != Some(true)).collect();
     let [suspect] = suspects.as_slice() else { return };
-    let is_last_word = |line: &LogLine| {
-        let mut logs = facts.input.logs.iter().filter(|log| log.server == suspect.alias);
-        line.server == suspect.alias
-            && logs.any(|log| log.fatal.as_ref().is_some_and(|it| it.moment == line.quote.moment))
-    };
-    if !suspect.is_active() && facts.current("data-differs").any(is_last_word) {
-        let text =
-            format!("{} ended with this message, and all other members have the same hash", suspect.name);
-        evidence.at([&suspect.alias]).pro(STRONG, text);
+    // A member that has never started has its ID for a name, and no data.
+    if suspect.is_active() || suspect.id.as_ref() == Some(&suspect.name) {
+        return;
     }
+
+    let name = &suspect.name;
+    if facts.current("data-differs").any(|line| line.server == suspect.alias && is_last_word(facts, line)) {
+        let text = format!("{name} ended with this message, and all other members have the same hash");
+        evidence.at([&suspect.alias]).pro(STRONG, text);
+    } else if cluster.has_corrupt_alarm {
+        let text = format!("{name} does not run, and all other members have the same hash");
+        evidence.at([&suspect.alias]).pro(WEAK, text);
+    }
+}
+
+/// Returns whether a line is the last fatal one of its server.
+pub fn is_last_word(facts: &Facts, line: &LogLine) -> bool {
+    let mut logs = facts.input.logs.iter().filter(|log| log.server == line.server);
+    logs.any(|log| log.fatal.as_ref().is_some_and(|fatal| fatal.moment == line.quote.moment))
 }

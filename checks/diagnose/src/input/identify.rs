@@ -91,8 +91,9 @@ impl Input {
             let pages =
                 self.samples.iter().filter(|sample| sample.reachable && sample.server == server).count();
             let (near, found): (Vec<_>, Vec<_>) = found.into_iter().partition(|finding| finding.weight == 0);
-            for warning in near.into_iter().filter(|near| found.iter().all(|fault| fault.cause != near.cause))
-            {
+            let has_come =
+                |near: &Finding| found.iter().chain(&self.findings).any(|fault| fault.cause == near.cause);
+            for warning in near.into_iter().filter(|near| !has_come(near)) {
                 self.warnings.push(Warning { server: server.clone(), text: warning.text });
             }
 

@@ -33,6 +33,8 @@ const MEMBERS_MAX: usize = 15;
 const READS_DATABASE: &str =
     "to compare their data, each member will read its whole database; --no-hashes skips that";
 
+const PEER_TLS: &str = "the expiry of certificates between the servers: they could not be read from here";
+
 impl Input {
     /// Adds running Raft servers, with the other members of their cluster, and Prometheus servers.
     pub(super) fn watch(
@@ -82,14 +84,26 @@ impl Input {
         };
         before.retain(|member| after.iter().all(|other| other.id != member.id));
         self.removed = before.into_iter().map(|member| member.name).collect();
-        self.warnings.extend(in_parallel(&servers, expiry::warnings).into_iter().flatten());
 
         self.cluster = roster::cluster(&servers, &after, Some(system));
+        self.read_expiries(&servers);
         if api(system).has_hashes {
             self.compare_data(&servers, options.skips_hashes);
         }
         self.add_checks(servers, Ok(after));
         Ok(())
+    }
+
+    /// Warns of the certificates that expire soon.
+    fn read_expiries(&mut self, servers: &[Endpoint]) {
+        let found = in_parallel(servers, |server| {
+            let member = self.cluster.listed().find(|member| member.url == Some(server.url()));
+            expiry::warnings(server, member)
+        });
+        if found.iter().any(|(_, lacks_peer_certificate)| *lacks_peer_certificate) {
+            self.missing.push(PEER_TLS.into());
+        }
+        self.warnings.extend(found.into_iter().flat_map(|(warnings, _)| warnings));
     }
 
     /// Adds servers whose members are not known. Fails with the servers' own errors if they have told nothing else.

@@ -5,6 +5,8 @@ use serde::{Deserialize, Serialize};
 use super::Situation;
 use crate::cluster::{Member, MemberState};
 use crate::facts::listed;
+use crate::input::logs::formats::Level;
+use crate::input::logs::log::{Quote, Transition};
 use crate::systems::api;
 
 const NOT_ASKED: &str =
@@ -61,7 +63,7 @@ impl Situation<'_> {
             ));
         }
 
-        match risk {
+        let safety = match risk {
             Risk::ReplaceOdd if self.affected.is_empty() => Safety::Unsafe(self.why_no_odd_member()),
             _ if !self.input.cluster.is_listed => Safety::Unknown(NOT_ASKED.into()),
             Risk::Restart => self.of_restart(),
@@ -69,22 +71,75 @@ impl Situation<'_> {
             Risk::Remove | Risk::Replace | Risk::ReplaceOdd | Risk::Rejoin => self
                 .doubt_about_server(risk)
                 .unwrap_or_else(|| self.of_doing_without(&self.affected[0], risk)),
+        };
+        match safety {
+            Safety::Safe(_) => self.doubt_about_data(risk).unwrap_or(safety),
+            _ => safety,
         }
+    }
+
+    /// Returns the reason to doubt the members' data, if the system can compare it. A server that comes back may get the
+    /// leader's copy.
+    fn doubt_about_data(&self, risk: Risk) -> Option<Safety> {
+        let cluster = &self.input.cluster;
+        if let Some(why) = cluster.uncompared.as_ref().filter(|_| cluster.unchecked().next().is_some()) {
+            let advice = if cluster.skips_hashes { ". Diagnose again without it" } else { "" };
+            let copies_data = matches!(risk, Risk::Replace | Risk::ReplaceOdd | Risk::Rejoin);
+            let verdict = if copies_data { Safety::Unsafe } else { Safety::Unknown };
+            return Some(verdict(format!("{why}{advice}")));
+        }
+
+        let odd = self.affected.first().filter(|_| risk == Risk::ReplaceOdd)?;
+        odd.digest?.last_revision.is_none().then(|| {
+            Safety::Unsafe(format!(
+                "while clients write, it is not known whether {} has writes that the others lack. Pause the clients, \
+                 and diagnose again",
+                odd.name
+            ))
+        })
     }
 
     fn why_no_odd_member(&self) -> String {
         let cluster = &self.input.cluster;
-        let why = if cluster.differs() {
+        let ahead = listed(cluster.ahead().into_iter().map(|member| &member.name));
+        let missing =
+            listed(cluster.listed().filter(|member| !member.is_active()).map(|member| &member.name));
+
+        let why = if !ahead.is_empty() {
+            &format!("the majority is behind {ahead}, which may have the only copy of acknowledged writes")
+        } else if cluster.differs() {
             "no majority has the same data, so the hashes do not show which member is right"
         } else if cluster.is_listed {
             "not every member's data was compared, so it is not known which one is damaged"
         } else {
             "a log does not show which member is damaged. Diagnose again with the address of a member"
         };
-        format!("{why}. Replace no member, and leave the alarm on")
+        let alarm =
+            if cluster.has_corrupt_alarm || !cluster.is_listed { ", and leave the alarm on" } else { "" };
+        let next =
+            if missing.is_empty() { String::new() } else { format!(". Start {missing}, and diagnose again") };
+        format!("{why}. Replace no member{alarm}{next}")
+    }
+
+    /// Returns the fatal line with which a server has ended, if no known cause explains it.
+    fn unexplained_end(&self, server: &Member) -> Option<&Quote> {
+        let log = self.input.logs.iter().rfind(|log| log.server == server.alias)?;
+        let fatal = log.fatal.as_ref()?;
+        let has_started_since =
+            log.moments_of(Transition::Start).any(|start| start.number > fatal.moment.number);
+        let is_known =
+            log.errors.values().any(|errors| errors.level == Level::Fatal && errors.cause.is_some());
+        (!server.is_active() && !has_started_since && !is_known).then_some(fatal)
     }
 
     fn of_restart(&self) -> Safety {
+        if let Some(fatal) = self.affected.iter().find_map(|server| self.unexplained_end(server)) {
+            return Safety::Unknown(format!(
+                "a start may end with the error in {} again. Resolve that first",
+                fatal.place
+            ));
+        }
+
         let cluster = &self.input.cluster;
         if !cluster.has_leader() {
             return Safety::Safe("the servers keep their data, and there is no leader to lose".into());

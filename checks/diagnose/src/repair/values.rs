@@ -13,7 +13,7 @@ use super::Situation;
 use crate::cluster::{Member, MemberState};
 use crate::input::Input;
 use crate::input::live::client::authority;
-use crate::setup::{Setup, Supervisor};
+use crate::setup::Supervisor;
 use crate::systems::{api, regex};
 
 /// The known values, by the names that `commands.toml` has for them.
@@ -29,7 +29,10 @@ pub fn resolve(name: &str, input: &Input) -> Member {
     // The user knows best, then the running server, and then its log.
     let logs = input.logs.iter().filter(|log| log.server == member.alias);
     let found = logs.fold(member.setup, |setup, log| setup.or(&log.setup));
-    member.setup = Setup { data_dir: input.site.data_dir.clone().or(found.data_dir.clone()), ..found };
+    member.setup = found;
+    if let Some(data_dir) = &input.site.data_dir {
+        member.setup.set_data_dir(data_dir);
+    }
     if let Some(unit) = &input.site.unit {
         member.setup.supervisor = Supervisor::of_unit(unit);
     }

@@ -1,14 +1,15 @@
 # The cases, each written once for all systems.
 
 CASES=(idle dead-follower quota sealed wiped-disk damaged-database removed-member expired-certificates paused-leader
-    transfer rolling-restart client-certificates two-members-removed rare-writes restarted replaced tls auth)
+    transfer rolling-restart client-certificates two-members-removed rare-writes restarted replaced tls auth damaged-log)
 
 ETCD_CASES=(corrupt-leader corrupt-follower corrupt-two-of-three corrupt-two-of-five corrupt-at-start stale-alarm busy
-    no-majority-left never-started separate-wal kubeadm k3s local-unit checks)
+    no-majority-left never-started separate-wal kubeadm k3s local-unit checks
+    majority-behind uncompared-leader corrupt-stopped corrupt-and-quota same-client-url relative-paths peer-certificate)
 CASES+=("${ETCD_CASES[@]}")
 
 # Only etcd has a quota, and only Vault a seal. Consul 1.7 has no command that transfers the leadership.
-declare -A ONLY_ON=([quota]=etcd [sealed]=vault [transfer]="etcd nomad vault")
+declare -A ONLY_ON=([quota]=etcd [sealed]=vault [damaged-log]=vault [transfer]="etcd nomad vault")
 for name in "${ETCD_CASES[@]}"; do ONLY_ON[$name]=etcd; done
 
 CERTIFICATES=(--cacert ca.pem --cert client.pem --key client.key)
@@ -100,6 +101,16 @@ case_damaged_database() {
     expect_cause_unless_it_heals data-damaged
 }
 
+case_damaged_log() {
+    new_cluster
+    affect "$FOLLOWER"
+    stop "$FOLLOWER" KILL
+    dd if=/dev/zero of="n$FOLLOWER/raft/raft.db" bs=4096 count=4 conv=notrunc
+    start "$FOLLOWER"
+    wait_for not is_running "$FOLLOWER"
+    expect_cause_unless_it_heals data-damaged
+}
+
 case_removed_member() {
     new_cluster
     affect "$FOLLOWER"
@@ -180,6 +191,7 @@ case_corrupt_two_of_five() {
     wait_for has_corrupt_alarm
     diagnose_everything
     expect_servers 1 2
+    expect_remaining data-differs
     follow_report 'check|backup|repair'
     point_at 3
     has_corrupt_alarm || fail "the alarm was disarmed while n2 is damaged"
@@ -201,6 +213,94 @@ case_corrupt_at_start() {
     expect_cause data-differs
     expect_servers "$FOLLOWER"
     repair
+}
+
+# The hashes are equal as far as they reach, and only n1 has the last write.
+case_majority_behind() {
+    new_cluster
+    wait_for make_leader 1
+    lose_write 2 3
+    wait_for each serves
+    diagnose_everything
+    expect_cause data-differs
+    expect_servers
+    expect_no_repair
+    expect "that n1 is ahead" '.causes[0].safety.reason | test("behind n1")'
+}
+
+# A new member would get the leader's damage.
+case_uncompared_leader() {
+    new_cluster
+    corrupt 2 b
+    wait_for make_leader 2
+    affect 3
+    stop 3 KILL
+    rm -r n3/*
+    start 3
+    wait_for not is_running 3
+    diagnose_everything --no-hashes
+    expect_cause data-lost
+    expect_no_repair
+}
+
+# The operator asks again in the middle of the repair.
+case_corrupt_stopped() {
+    SETTINGS=(experimental-corrupt-check-time=5s)
+    new_cluster
+    affect 2
+    corrupt 2 b
+    wait_for make_leader 1
+    wait_for has_corrupt_alarm
+    stop 2
+    diagnose_everything
+    expect_cause data-differs
+    expect_servers 2
+    repair
+}
+
+case_corrupt_and_quota() {
+    SETTINGS=("quota-backend-bytes=$((4 << 20))")
+    new_cluster
+    affect 2
+    corrupt 2 b
+    wait_for make_leader 1
+    wait_for fills_up
+    diagnose_everything
+    expect_servers 2
+    expect_remaining quota-exceeded
+    follow_report 'check|backup|repair'
+    wait_for can_repair quota-exceeded
+    by_hand() { :; }
+    repair
+}
+
+can_repair() { diagnose $(each address); holds ".causes[0] | .name == \"$1\" and .safety.verdict == \"safe\"" <"$OUT"; }
+
+case_same_client_url() {
+    ADVERTISED=$(address 1)
+    new_cluster
+    affect 2
+    corrupt 2 b
+    settle
+    diagnose "$(address 1)"
+    expect_cause data-differs
+    expect_servers 2
+    repair
+}
+
+# etcd logs the paths as it got them.
+case_relative_paths() {
+    WAL_DIR=yes BASE=.
+    case_damaged_database
+}
+
+case_peer_certificate() {
+    TLS=peers
+    new_cluster
+    diagnose_everything "${CERTIFICATES[@]}"
+    expect_healthy
+    expect "a warning" 'any(.warnings[]; test("certificate for peers"))'
+    if grep 'rejected connection.*\(tls\|certificate\)' $(each log); then fail "the diagnosis has left an error in a log"; fi
 }
 
 case_stale_alarm() {

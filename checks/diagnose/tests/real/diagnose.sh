@@ -40,6 +40,8 @@ expect_healthy() { expect "a healthy cluster" '.health == "healthy" and .earlier
 expect_planned() { expect_healthy; expect "a planned change" '.planned | length > 0'; }
 expect_cause() { expect "the cause $1" ".health == \"explained\" and .causes[0].name == \"$1\""; }
 
+expect_remaining() { expect "a step about $1" "any(.causes[0].next[]; .text | test(\"^Diagnose again .* leaves $1\"))"; }
+
 expect_refusal() {
     [[ $(<status) == "$1" ]] || fail "expected exit $1, got $(answer)"
     if holds '.causes | length > 0' <"$OUT"; then fail "a cause was named without evidence: $(answer)"; fi
@@ -67,8 +69,8 @@ expect_short_report() {
 affect() {
     AFFECTED=("$@")
     SITE=(--unit "$UNIT")
-    # Only etcd logs where its data is.
-    [[ $SYSTEM == etcd ]] || SITE+=(--data-dir "$PWD/n$1")
+    # Only etcd logs where its data is, and a relative path is of no use.
+    [[ $SYSTEM == etcd && $BASE == /* ]] || SITE+=(--data-dir "$PWD/n$1")
 }
 
 # Prints the steps of the report, one per line: kind|machine|text|command.

@@ -8,14 +8,17 @@ named_peer() { echo "n$1=$(peer_url "$1")"; }
 STATE=new
 SETTINGS=() # Further flags for all members, without their dashes.
 WAL_DIR=    # Is set if the write-ahead logs have directories of their own.
+BASE=$PWD   # The directory of the data, as the settings name it.
+ADVERTISED= # The URL for clients that all members advertise, if they do not use their own.
 
 # Prints the flags of member N, without their dashes.
 settings() {
     local pki=$PWD
     [[ $SUPERVISOR != kubeadm ]] || pki=/etc/kubernetes/pki/etcd
     local tls=(client-cert-auth=true "trusted-ca-file=$pki/ca.pem" "cert-file=$pki/server.pem" "key-file=$pki/server.key")
-    printf '%s\n' "name=n$1" "data-dir=$PWD/n$1" ${WAL_DIR:+"wal-dir=$PWD/wal$1/wal"} "${SETTINGS[@]}" \
-        {listen,advertise}-client-urls="$(address "$1")" {listen,initial-advertise}-peer-urls="$(peer_url "$1")" \
+    printf '%s\n' "name=n$1" "data-dir=$BASE/n$1" ${WAL_DIR:+"wal-dir=$BASE/wal$1/wal"} "${SETTINGS[@]}" \
+        listen-client-urls="$(address "$1")" advertise-client-urls="${ADVERTISED:-$(address "$1")}" \
+        {listen,initial-advertise}-peer-urls="$(peer_url "$1")" \
         "initial-cluster=$(joined , $(each named_peer))" "initial-cluster-state=$STATE"
     [[ -z $TLS ]] || printf 'peer-%s\n' "${tls[@]}"
     [[ $TLS != all ]] || printf '%s\n' "${tls[@]}"
@@ -90,6 +93,26 @@ corrupt() {
     stop "$1"
     LC_ALL=C sed -i "s/precious-$2/poisoned-$2/g" "n$1/$DATABASE"
     start "$1"
+}
+
+# Lets these members lose a write: each gets its earlier database back, which claims to have all entries.
+lose_write() {
+    local n index offset
+    # etcd commits its database ten times per second.
+    sleep 1
+    for n; do cp "n$n/$DATABASE" "old$n.db"; done
+    put last precious
+    sleep 1
+    index=$(printf '%016x' "$(api 1 /v3/maintenance/status -d '{}' | jq -r .raftAppliedIndex)" | sed 's/../\\x&/g')
+    for n; do
+        stop "$n"
+        for offset in $(grep -abo consistent_index "old$n.db" | cut -d: -f1); do
+            printf "$index" | dd of="old$n.db" bs=1 seek=$((offset + 16)) conv=notrunc
+        done
+        cp "old$n.db" "n$n/$DATABASE"
+        start "$n"
+        wait_for serves "$n"
+    done
 }
 
 has_corrupt_alarm() { [[ $(etcdctl alarm list) == *CORRUPT* ]]; }

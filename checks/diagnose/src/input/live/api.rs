@@ -104,6 +104,11 @@ pub fn members(client: &Client, system: System) -> Result<Vec<Member>, Problem> 
     let mut all = rows(client, &api(system).members[0])?;
     // A learner that has not started yet is missed by nobody.
     all.retain(|row| row.contains_key("name") || !row.contains_key("learner"));
+    // An address that several members advertise, such as that of a load balancer, leads to none of them for sure.
+    let urls: Vec<String> = all.iter().filter_map(|row| row.get("url").cloned()).collect();
+    for row in &mut all {
+        row.retain(|name, value| *name != "url" || urls.iter().filter(|url| *url == value).count() == 1);
+    }
     // Only a leader answers the other lists.
     for more in api(system).members[1..].iter().flat_map(|list| rows(client, list)).flatten() {
         let same = all.iter_mut().filter(|row| row.get("peer") == more.get("peer"));

@@ -18,8 +18,6 @@ const CONTACT_MS: u64 = 3000;
 
 const ONLY_JSON: &str = "more than ten seconds of metrics: turn on Prometheus' format under `telemetry`";
 
-const PEER_TLS: &str = "the expiry of certificates between the servers: only those for clients were read";
-
 /// The results of the checks of running servers.
 #[derive(Clone, Debug, Default)]
 pub struct Checks {
@@ -65,7 +63,6 @@ impl Input {
             .extend(self.cluster.differs().then(|| "reads depend on the member that answers".into()));
         self.add_leader(&servers, members.len(), &mut checks);
         self.missing.extend(servers.iter().any(|one| one.seen.has_only_json).then(|| ONLY_JSON.into()));
-        self.missing.extend(servers.iter().any(|one| one.client.scheme == "https").then(|| PEER_TLS.into()));
         for mut server in servers {
             let member = members.iter().find(|member| server.is(member));
             self.add_health(&server, member.is_some(), &mut checks);

@@ -1,4 +1,4 @@
-//! Finds the certificates that expire soon: those that a server presents, and those with which it is asked.
+//! Finds the certificates that expire soon: those that a server presents to clients and to peers, and those with which it is asked.
 
 use std::io::Write;
 use std::net::{TcpStream, ToSocketAddrs};
@@ -13,10 +13,12 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::{ClientConfig, ClientConnection, RootCertStore};
 
-use super::client::TIMEOUT;
+use super::client::{TIMEOUT, authority};
 use super::credentials::Credentials;
 use super::endpoint::Endpoint;
+use crate::cluster::Member;
 use crate::input::Warning;
+use crate::setup::Supervisor;
 
 /// Time before its expiry from which on a certificate is reported.
 const NOTICE: SignedDuration = SignedDuration::from_hours(30 * 24);
@@ -27,14 +29,27 @@ static VALIDITY: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(&format!(r"(?-u)\x30[\x1e\x20\x22]{time}{time}")).expect("it is valid")
 });
 
-/// Returns a warning for each certificate that expires soon. A server without TLS has none.
-pub fn warnings(server: &Endpoint) -> Vec<Warning> {
-    if server.client.scheme != "https" || !server.answers() {
-        return Vec::new();
+/// Returns a warning for each certificate that expires soon, and whether a certificate for peers could not be read.
+pub fn warnings(server: &Endpoint, member: Option<&Member>) -> (Vec<Warning>, bool) {
+    if !server.answers() {
+        return Default::default();
     }
 
-    let chain = presented(&server.client.address, &server.tls).unwrap_or_default();
-    let mut expiries = vec![(server.name(), "the certificate".to_string(), expiries_of(&chain).min())];
+    let expiry_at = |address: &str| expiries_of(&presented(address, &server.tls)?).min();
+    let has_tls = server.client.scheme == "https";
+    let for_clients = has_tls.then(|| expiry_at(&server.client.address)).flatten();
+
+    let peer_url = member.and_then(|member| member.peer_urls.iter().find(|url| url.starts_with("https://")));
+    let may_ask = member.is_some_and(|member| accepts_as_peer(member, &server.tls));
+    let for_peers = peer_url.filter(|_| may_ask).and_then(|url| expiry_at(authority(url)));
+    if !has_tls && for_peers.is_none() {
+        return (Vec::new(), peer_url.is_some());
+    }
+
+    let mut expiries = vec![(server.name(), "the certificate".to_string(), for_clients)];
+    if for_peers != for_clients {
+        expiries.push((server.name(), "the certificate for peers".to_string(), for_peers));
+    }
     if let Some(path) = &server.tls.cacert {
         // While an authority is replaced, the file has both the old and the new one.
         let latest = expiries_of(&read(path)).max();
@@ -50,7 +65,20 @@ pub fn warnings(server: &Endpoint) -> Vec<Warning> {
         let date = expiry.filter(|expiry| *expiry < limit)?.strftime("%F %R");
         Some(Warning { server, text: format!("{what} expires on {date} UTC, so renew it") })
     };
-    expiries.into_iter().filter_map(warn).collect()
+    expiries.sort_by_key(|(.., expiry)| *expiry);
+    (expiries.into_iter().filter_map(warn).collect(), for_peers.is_none())
+}
+
+/// Returns whether the port for peers may accept our certificate. If not, an attempt would only add an error to its log.
+fn accepts_as_peer(member: &Member, tls: &Credentials) -> bool {
+    let setup = &member.setup;
+    let authorities = setup.flag("trusted-ca-file").zip(setup.flag("peer-trusted-ca-file"));
+    let has_other_authority =
+        setup.supervisor == Supervisor::K3s || authorities.is_some_and(|(clients, peers)| clients != peers);
+    tls.cacert.is_some()
+        && tls.cert.is_some()
+        && !has_other_authority
+        && setup.flag("peer-cert-allowed-cn").is_none()
 }
 
 fn read(path: &Path) -> Vec<CertificateDer<'static>> {

@@ -5,9 +5,11 @@
 //! damage to the others.
 //!
 //! **Idea.** Each member hashes its keys and values. Hashes are comparable if they end at the same revision and start at
-//! the same compact revision. The data of a majority counts as good.
+//! the same compact revision. The data of a majority counts as good, unless another member has more revisions after the
+//! same entries: then the majority may have lost writes.
 
 use std::collections::BTreeMap;
+use std::thread;
 use std::time::Duration;
 
 use serde_json::{Value, json};
@@ -24,7 +26,15 @@ use crate::input::Input;
 const HASH_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Number of attempts. A write or a compaction between two members' answers spoils one.
-const ATTEMPTS: usize = 3;
+const ATTEMPTS: usize = 5;
+const ATTEMPT_PAUSE: Duration = Duration::from_millis(100);
+
+/// Number of times that members whose hashes differ are asked for their status, to find a moment without writes.
+const REST_ATTEMPTS: usize = 100;
+const REST_PAUSE: Duration = Duration::from_millis(10);
+
+const OTHER_COMPACTION: &str = "its compact revision differs. Diagnose again after the next compaction";
+const NO_ANSWER: &str = "no answer. If it runs, pass its address for clients, too";
 
 /// The revision that stands for a member's latest one.
 const LATEST: u64 = 0;
@@ -60,6 +70,7 @@ impl Input {
     pub(super) fn compare_data(&mut self, servers: &[Endpoint], skips_hashes: bool) {
         let mut sources = sources(&self.cluster, servers);
         self.cluster.has_corrupt_alarm = sources.iter().any(|source| source.status.has_corrupt_alarm);
+        self.cluster.skips_hashes = skips_hashes;
         self.cluster.revision = sources.iter().map(|source| source.status.revision).min();
 
         // A single member has no other to differ from.
@@ -76,7 +87,7 @@ impl Input {
         self.add_comparison();
 
         let missing = listed(self.cluster.listed().filter(|it| it.digest.is_none()).map(|it| &it.name));
-        let why = problem.unwrap_or("no answer".into());
+        let why = problem.unwrap_or(NO_ANSWER.into());
         self.cluster.uncompared =
             (!missing.is_empty()).then(|| format!("the data of {missing} was not compared: {why}"));
     }
@@ -84,20 +95,9 @@ impl Input {
     /// Turns the digests and the alarm into evidence.
     fn add_comparison(&mut self) {
         let cluster = &self.cluster;
-        let revision = cluster.revision.unwrap_or_default();
-        let with_data = |is_good| cluster.members.iter().filter(move |it| it.has_good_data == Some(is_good));
-        let good = listed(with_data(true).map(|member| &member.name));
-
         let mut findings = Vec::new();
-        for odd in with_data(false) {
-            let text = format!("its data at revision {revision} differs from that of {good}, which agree");
-            findings.push(("data-differs", DECISIVE + STRONG, odd.alias.clone(), text));
-        }
-        if cluster.differs() && good.is_empty() {
-            let groups = cluster.by_digest().into_iter().map(|(_, names)| listed(names)).collect::<Vec<_>>();
-            let text =
-                format!("no majority has the same data at revision {revision}: {}", groups.join(" | "));
-            findings.push(("data-differs", DECISIVE + STRONG, String::new(), text));
+        for (server, text) in differences(cluster) {
+            findings.push(("data-differs", DECISIVE + STRONG, server, text));
         }
         if cluster.has_corrupt_alarm {
             let (cause, text) = if cluster.agrees() {
@@ -112,6 +112,43 @@ impl Input {
             self.add_finding(cause, weight, &server, &text);
         }
     }
+}
+
+/// Describes how the members' data differs. Each text comes after the member that it blames, or after an empty name.
+fn differences(cluster: &Cluster) -> Vec<(String, String)> {
+    if !cluster.differs() {
+        return Vec::new();
+    }
+
+    let revision = cluster.revision.unwrap_or_default();
+    let Some(common) = cluster.majority_digest() else {
+        let describe = |(digest, names): (Digest, Vec<&String>)| match digest.last_revision {
+            Some(last) => format!("{} at revision {last}", listed(names)),
+            None => listed(names),
+        };
+        let groups: Vec<String> = cluster.by_digest().into_iter().map(describe).collect();
+        return vec![(String::new(), format!("no majority has the same data: {}", groups.join(" | ")))];
+    };
+
+    let majority = listed(cluster.listed().filter(|it| it.digest == Some(common)).map(|it| &it.name));
+    let mut differences = Vec::new();
+    for member in cluster.listed() {
+        let Some(digest) = member.digest.filter(|digest| *digest != common) else { continue };
+        let text = match digest.last_revision.zip(common.last_revision) {
+            Some((last, others)) if last != others => {
+                format!(
+                    "{} is at revision {last}, and {majority} at {others}, after the same entries",
+                    member.name
+                )
+            }
+            _ => {
+                format!("the hash of {} at revision {revision} differs from that of {majority}", member.name)
+            }
+        };
+        let is_blamed = member.has_good_data == Some(false);
+        differences.push((if is_blamed { member.alias.clone() } else { String::new() }, text));
+    }
+    differences
 }
 
 /// Returns the members that tell their status.
@@ -144,20 +181,29 @@ fn is_from(answer: &Value, id: &str) -> bool {
 fn compare(cluster: &mut Cluster, sources: &mut [Source<'_>]) -> Option<String> {
     let mut problem = None;
     for attempt in 0..ATTEMPTS {
+        if attempt > 1 {
+            thread::sleep(ATTEMPT_PAUSE);
+            refresh(sources);
+        }
+
         // A member refuses to hash up to its compact revision by number, although that may be its latest one.
         let lowest = sources.iter().map(|source| source.status.revision).min()?;
         let are_level = sources.iter().all(|source| source.status.revision == lowest);
-        let revision = if are_level && attempt != 1 { LATEST } else { lowest };
+        let revision = if are_level && attempt % 2 == 0 { LATEST } else { lowest };
 
         // One member at a time, so that a majority keeps its full speed.
         let answers: Vec<_> = sources.iter().map(|source| hash(source, revision)).collect();
-        let is_at_rest = refresh(sources);
 
         // Only hashes of the same range are comparable. The range that most members have is taken.
         let hashes = answers.iter().enumerate().filter_map(|(index, it)| Some((index, it.clone().ok()?)));
         let by_range = grouped(hashes.map(|(index, (range, hash))| (range, (index, hash))));
         let (range, hashes) = by_range.into_iter().max_by_key(|(_, hashes)| hashes.len()).unzip();
         let hashes = BTreeMap::from_iter(hashes.unwrap_or_default());
+
+        // Before a member is blamed, it must be known whether it is ahead.
+        let differ = hashes.values().min() != hashes.values().max();
+        let is_at_rest = refresh(sources) || differ && await_rest(sources);
+
         cluster.revision = Some(range.map_or(lowest, |range| range.revision));
         cluster.compact_revision = range.map(|range| range.compact_revision);
         cluster.set_digests(&digests(sources, &hashes, is_at_rest));
@@ -167,7 +213,7 @@ fn compare(cluster: &mut Cluster, sources: &mut [Source<'_>]) -> Option<String> 
 
         let failure = answers.into_iter().find_map(Result::err);
         let may_pass = matches!(failure, None | Some(Problem::Status(400 | 500, ..)));
-        problem = Some(failure.map_or("its compact revision differs".into(), |failure| failure.to_string()));
+        problem = Some(failure.map_or(OTHER_COMPACTION.into(), |failure| failure.to_string()));
         if !may_pass {
             break;
         }
@@ -185,6 +231,15 @@ fn refresh(sources: &mut [Source<'_>]) -> bool {
         source.status = status.unwrap_or(source.status);
     }
     is_at_rest
+}
+
+/// Waits for a moment in which no client writes. Returns whether there was one.
+fn await_rest(sources: &mut [Source<'_>]) -> bool {
+    (0..REST_ATTEMPTS).any(|_| {
+        thread::sleep(REST_PAUSE);
+        refresh(sources);
+        refresh(sources)
+    })
 }
 
 /// Returns the digests by the members' IDs. `hashes` has the comparable hashes, by their positions in `sources`.
@@ -217,6 +272,9 @@ fn hash(source: &Source<'_>, revision: u64) -> Result<(Range, u64), Problem> {
     client.header.clone_from(&source.server.client.header);
     let answer = match client.json("/v3/maintenance/hashkv", Some(&request)) {
         Err(refusal @ Problem::Status(..)) if !refusal.to_string().contains("mvcc: ") => {
+            // The server has failed, even if its port for peers gives the hash.
+            source.server.client.server_errors().append(&mut client.server_errors());
+
             let is_old = matches!(refusal, Problem::Status(404, ..));
             let refusal =
                 if is_old { Problem::Tls("no certificate for peers".into(), PEER_ADVICE) } else { refusal };

@@ -93,5 +93,11 @@ fn setup(server: &Endpoint, system: System) -> Setup {
         let program = api(system).words.get("program");
         setup.supervisor = program.and_then(|name| Supervisor::of_local_process(name)).unwrap_or_default();
     }
+    if !setup.arguments.is_empty()
+        && is_local()
+        && let Some(working_dir) = setup.local_working_dir()
+    {
+        setup.resolve_paths(&working_dir);
+    }
     setup
 }

@@ -158,7 +158,12 @@ impl Entry {
             match name {
                 "host" => self.host = Some(part.as_str().into()),
                 "program" => self.program = Some(part.as_str().into()),
-                "time" => self.time_us = self.time_us.or_else(|| time_us(part.as_str())),
+                "time" => {
+                    self.time_us = self.time_us.or_else(|| time_us(part.as_str()));
+                    // Python and Java write milliseconds after a comma, and no supported system does.
+                    self.has_other_format |=
+                        part.as_str().rsplit_once(',').is_some_and(|(_, rest)| rest.len() == 3);
+                }
                 "clock" => self.clock = Some(part.as_str().into()),
                 "tag" => self.tag = Some(part.as_str().into()),
                 "level" => {
@@ -226,9 +231,14 @@ fn words(value: Value) -> String {
 
 impl Level {
     pub(super) fn of(name: Option<&str>) -> Level {
+        // zap's `dpanic` marks what must never happen. Only a build for developers ends at it.
+        if name.and_then(|name| name.get(..6)).is_some_and(|start| start.eq_ignore_ascii_case("dpanic")) {
+            return Level::Error;
+        }
+
         match name.and_then(|name| name.bytes().next()).map(|letter| letter.to_ascii_lowercase()) {
             Some(b'w') => Level::Warning,
-            Some(b'e') => Level::Error,
+            Some(b'a' | b'e') => Level::Error,
             Some(b'c' | b'f' | b'p') => Level::Fatal,
             _ => Level::Info,
         }

@@ -70,7 +70,7 @@ pub struct LogLine {
     pub is_over: bool,
 }
 
-/// Warnings or errors that differ only in their numbers, IDs and addresses.
+/// Warnings or errors that differ only in their numbers, IDs and addresses. Unknown warnings may differ in names, too.
 #[derive(Debug)]
 pub struct Errors {
     pub first: Quote,
@@ -165,14 +165,22 @@ impl Log {
         // Slow requests, and lines of a higher level, must not hide among harmless lines with the same words.
         let is_slow = entry.slow_request_us.is_some();
         let cause = entry.rules.iter().find(|rule| rule.is_cause).map(|rule| rule.topic);
-        let key = format!("{:?} {is_slow} {cause:?} {}", entry.level, pattern(&entry.text));
+        let is_about_contact = entry.level < Level::Fatal && is_about_contact(&entry.text);
+        let class = format!("{:?},{is_slow},{cause:?},{is_about_contact}", entry.level);
+
+        // A warning counts only if it is repeated, so its names and values must not tell its lines apart.
+        let key = if entry.level == Level::Warning && cause.is_none() {
+            self.similar_key(format!("{class} {}", pattern(without_fields(&entry.text))))
+        } else {
+            format!("{class} {}", pattern(&entry.text))
+        };
         let errors = self.errors.entry(key).or_insert_with(|| Errors {
             first: quote(),
             count: 0,
             moments: VecDeque::new(),
             level: entry.level,
             cause,
-            is_about_contact: entry.level < Level::Fatal && is_about_contact(&entry.text),
+            is_about_contact,
             slowest_us: None,
         });
 
@@ -183,6 +191,14 @@ impl Log {
         }
         errors.moments.push_back(moment);
         self.forget_rare_errors();
+    }
+
+    /// Returns the key of earlier lines that differ from this one only in a few words, or else this one.
+    fn similar_key(&self, key: String) -> String {
+        if self.errors.contains_key(&key) {
+            return key;
+        }
+        self.errors.keys().filter(|other| is_similar(&key, other)).min().cloned().unwrap_or(key)
     }
 
     fn add_transition(&mut self, entry: &Entry, moment: Moment) {
@@ -297,8 +313,23 @@ impl Log {
 /// Returns the start of a line without its words that have a digit.
 fn pattern(text: &str) -> String {
     let words = text.split([' ', '=', '"', '(', ')']);
-    let words = words.filter(|word| !word.bytes().any(|byte| byte.is_ascii_digit()));
-    words.take(PATTERN_WORDS).collect()
+    let words = words.filter(|word| !word.is_empty() && !word.bytes().any(|byte| byte.is_ascii_digit()));
+    words.take(PATTERN_WORDS).collect::<Vec<_>>().join(" ")
+}
+
+/// Returns a line up to its first `name=value`, unless it starts with one.
+fn without_fields(text: &str) -> &str {
+    let before_value = text.split_once('=').and_then(|(start, _)| start.rsplit_once(' '));
+    before_value.map_or(text, |(message, _)| message)
+}
+
+/// Returns whether two keys have the same class, which is their first word, and two thirds of their other words.
+fn is_similar(key: &str, other: &str) -> bool {
+    let length = key.matches(' ').count();
+    if key.split(' ').next() != other.split(' ').next() || other.matches(' ').count() != length {
+        return false;
+    }
+    key.split(' ').zip(other.split(' ')).filter(|(word, other)| word != other).count() <= length / 3
 }
 
 impl LogLine {

@@ -6,8 +6,11 @@
 use raftlab_observe::System;
 
 use super::formats::{Entry, Level};
-use super::wording::{is_carrier, names_supported_system};
+use super::wording::{is_carrier, is_other_banner, names_supported_system};
 use crate::systems::Writer;
+
+/// Programs that were forked from a supported system, and still log its words.
+const FORKS: [&str; 2] = ["bao", "openbao"];
 
 /// The program that wrote a log, as far as its lines show. Of several logs, the greatest counts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,18 +27,32 @@ pub enum Origin {
 
 /// The signs of a log's origin in its lines so far.
 #[derive(Default)]
+#[expect(clippy::struct_excessive_bools, reason = "independent observations")]
 pub struct Signs {
     /// Numbers of lines that point to a supported system, and of lines in a format that none of them has.
     supported_lines: u64,
     other_lines: u64,
+    /// True if the latest line with a format has that of another system.
+    is_in_other_format: bool,
+    /// True if the program has named itself as another system. That outweighs any number of familiar lines.
+    is_fork: bool,
     has_other_name: bool,
     has_shared_message: bool,
 }
 
 impl Signs {
     pub fn add(&mut self, entry: &Entry) {
-        if entry.has_other_format {
-            self.other_lines += 1;
+        let is_banner = entry.writer == Some(Writer::Hashicorp) && !entry.has_level;
+        self.is_fork |= is_banner && is_other_banner(&entry.text);
+        self.is_fork |= entry.writer == Some(Writer::Hashicorp)
+            && entry.program.as_deref().is_some_and(|program| FORKS.contains(&program));
+
+        // A client quotes etcd's errors in its stack traces, whose lines have no format of their own.
+        if entry.has_level || entry.writer.is_some() {
+            self.is_in_other_format = entry.has_other_format;
+        }
+        self.other_lines += u64::from(entry.has_other_format);
+        if entry.has_other_format || self.is_in_other_format {
             return;
         }
         if is_supported(entry) {
@@ -54,7 +71,9 @@ impl Signs {
     }
 
     pub fn origin(&self) -> Origin {
-        if self.supported_lines > 0 && self.supported_lines >= self.other_lines {
+        if self.is_fork {
+            Origin::Other
+        } else if self.supported_lines > 0 && self.supported_lines >= self.other_lines {
             Origin::Supported
         } else if self.other_lines > 0 || self.has_other_name {
             Origin::Other
@@ -83,7 +102,11 @@ fn is_supported(entry: &Entry) -> bool {
         Some(Writer::Other) | None => false,
     };
 
+    // Clients name the server, too. In their lines, that says nothing about the writer.
+    let is_client = |program: &String| !is_carrier(program) && entry.writer.is_none();
+    let text = Some(entry.text.as_str()).filter(|_| !entry.program.as_ref().is_some_and(is_client));
+
     let programs = entry.program.iter().filter_map(|path| path.rsplit('/').next());
-    let mut texts = programs.chain(entry.tag.as_deref()).chain([entry.text.as_str()]);
+    let mut texts = programs.chain(entry.tag.as_deref()).chain(text);
     has_its_words || entry.mentions.contains(&System::Raftlab) || texts.any(names_supported_system)
 }

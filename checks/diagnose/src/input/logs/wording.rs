@@ -43,7 +43,7 @@ static WAITING: LazyLock<Regex> = LazyLock::new(|| regex("(?i-u)[?&](?:index|wai
 /// Words about the contact with other servers, or about who leads them.
 static CONTACT: LazyLock<Regex> = LazyLock::new(|| {
     regex(
-        "(?i-u)peer|rpc|stream|dial|connect|contact|transport|alpn|raft-net|serf|member[ l]|join|challenge|\
+        "(?i-u)peer|(?:^|[a-fh-z0-9 -/:-@_\\[])rpc|stream|dial|connect|contact|transport|alpn|raft-net|serf|member[ l]|join|challenge|\
          tcp |autopilot|server health|leader|stepping down|active node|election|vote|dequeue|previous log|old log",
     )
 });
@@ -58,6 +58,18 @@ static NAME: LazyLock<Regex> = LazyLock::new(|| {
 /// Programs that write about other programs, or pass their lines on.
 static CARRIER: LazyLock<Regex> =
     LazyLock::new(|| regex("^(?:kern|user$|systemd|docker|containerd|podman|(?:ba)?sh$|[0-9a-f]{8,}$)"));
+
+/// The banner of a server that was forked from one of HashiCorp's, or is built like them.
+static BANNER: LazyLock<Regex> = LazyLock::new(|| {
+    regex(
+        "^(?:[A-Z][A-Za-z]+ (?:server|agent) (?:started|configuration|running)|Starting [A-Z][A-Za-z]+ agent)",
+    )
+});
+
+/// Returns whether a line is the banner of an unsupported system.
+pub fn is_other_banner(text: &str) -> bool {
+    BANNER.find(text).is_some_and(|banner| !names_supported_system(banner.as_str()))
+}
 
 /// Returns the level of a line in an unknown format, if it states one.
 pub fn stated_level(text: &str) -> Option<Level> {

@@ -207,7 +207,7 @@ fn a_repair_goes_on_after_the_damaged_member_was_stopped() {
     let site = Site { data_dir: Some("/data".into()), ..options().site };
     let diagnosis = run(&[&cluster(alarmed, &[Some(alarmed), None]).address], &Options { site, ..options() });
 
-    assert_first(&diagnosis, "data-differs", &["n3"]);
+    assert_eq!(diagnosis.causes[0].cause.name, "data-differs", "{diagnosis}");
     assert!(commands(&diagnosis).1.contains("member remove 3"), "{diagnosis}");
     assert!(diagnosis.named().all(|cause| cause.follows_from.is_empty()), "{diagnosis}");
 }

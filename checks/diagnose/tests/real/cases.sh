@@ -282,7 +282,7 @@ case_same_client_url() {
     affect 2
     corrupt 2 b
     settle
-    diagnose "$(address 1)"
+    diagnose "$(address 1)" $(each log)
     expect_cause data-differs
     expect_servers 2
     repair

@@ -63,7 +63,16 @@ compare_data() {
     has_data "$repaired"
 }
 
-takes_over() { leads "$1" || { vault operator step-down; sleep 8; false; }; }
+# A leader that was elected during a pause may accept `vault operator step-down`, and never act on it.
+takes_over() {
+    if leads "$1"; then return; fi
+    stop "$LEADER" KILL
+    sleep 10
+    start "$LEADER"
+    unlock "$LEADER"
+    wait_for quietly leader
+    leads "$1"
+}
 
 is_healthy() {
     api "$LEADER" /v1/sys/storage/raft/autopilot/state |

@@ -23,10 +23,11 @@ diagnose_with_variables() {
 
 # Diagnoses for the given number of seconds, during which the rest of the arguments is run as a command.
 watch_while() {
-    rm -f status
+    rm -f status "${OUT%.json}.err"
     diagnose --for "$1s" "${SOURCES[@]}" &
     local watcher=$!
-    # Nothing shows from outside that the watch has begun, and it has to see the cluster at rest first.
+    # On a busy machine the watch begins late, and it has to see the cluster at rest first.
+    wait_for grep -qs scraping "${OUT%.json}.err"
     sleep 4
     "${@:2}"
     [[ ! -e status ]] || fail "the watch ended before \`${*:2}\` did: $(answer)"

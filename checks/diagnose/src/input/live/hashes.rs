@@ -212,7 +212,9 @@ fn compare(cluster: &mut Cluster, sources: &mut [Source<'_>]) -> Option<String> 
         }
 
         let failure = answers.into_iter().find_map(Result::err);
-        let may_pass = matches!(failure, None | Some(Problem::Status(400 | 500, ..)));
+        // etcd 3.4 hangs up if it is asked for a revision that has been compacted since.
+        let is_outdated = revision != LATEST && failure == Some(Problem::Closes);
+        let may_pass = is_outdated || matches!(failure, None | Some(Problem::Status(400 | 500, ..)));
         problem = Some(failure.map_or(OTHER_COMPACTION.into(), |failure| failure.to_string()));
         if !may_pass {
             break;

@@ -26,14 +26,12 @@
 //! A new cluster may have the names, addresses, token and key of an old one, whose machines may boot again. So every
 //! datagram also names its sender's [`FoundingId`], and a server ignores those of another cluster.
 //!
-//! A new server has no founding id yet. It learns it from its store, or from a datagram. It believes only a member, a
-//! leader, or a server that its `--initial-cluster` lists. Until then, it cannot know who the current members are, so
-//! all of these may accuse it.
+//! A new server has no founding id yet. It learns it from its store, or from a datagram. Until then, it cannot know who
+//! the current members are. It believes the servers that its `--initial-cluster` lists, and they may accuse it.
 //!
-//! Any other server that remembers it may be left over from an earlier cluster, or may have joined this one. So the new
-//! server [waits](AmnesiaGuard::is_waiting_for_leader) for that cluster's leader, before it starts an election. A founding
-//! id shows which initial members its cluster had. If they differ from the new server's own, it waits only a little.
-//! Otherwise it waits for as long as it hears that cluster.
+//! Any other server may be left over from an earlier cluster, or may have joined this one. Its founding id contains a hash
+//! of its cluster's initial members. If those differ from the new server's own, it is a stranger. If not, the new server
+//! believes it as soon as it leads, and meanwhile [starts no election](AmnesiaGuard::is_waiting_for_leader).
 //!
 //! # What cannot be detected
 //!
@@ -54,9 +52,9 @@
 //! Copies of all directories fit together only if all servers were stopped while the copies were made. In every other
 //! case, a cluster that has lost its majority continues as a new one, from a [`backup`](crate::backup).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use raftlab_core::{Body, LogId, NodeId, Span, Time, Timing};
+use raftlab_core::{Body, LogId, Membership, NodeId, Span, Time, Timing};
 use serde::{Deserialize, Serialize};
 
 use crate::disk::Disk;
@@ -64,7 +62,7 @@ use crate::kv::FoundingId;
 use crate::wal::{Wal, WriteError};
 use crate::wire::Received;
 
-/// Number of election timeouts for which a new server waits for the leader of a cluster that remembers it.
+/// Number of election timeouts for which a new server waits after each datagram from a cluster that remembers it.
 const LEADER_WAIT_TIMEOUTS: u64 = 5;
 
 /// Bits of a founding id that are a hash of its cluster's initial members. The others are random.
@@ -149,8 +147,8 @@ pub struct AmnesiaGuard {
     members: Vec<NodeId>,
     /// Servers that this one believes while it has no founding id: those that `--initial-cluster` lists, and leaders.
     trusted: Vec<NodeId>,
-    /// Hash of this server and the listed ones, in [`INITIAL_MEMBERS_BITS`].
-    initial_members_hash: u64,
+    /// Hash of the initial members, in [`INITIAL_MEMBERS_BITS`]. A server that joins does not know them.
+    initial_members_hash: Option<u64>,
     /// Time until which this server waits for the leader of a cluster that remembers it.
     waits_until: Option<Time>,
     contacts: BTreeMap<NodeId, Contact>,
@@ -249,13 +247,8 @@ impl AmnesiaGuard {
             wal.write_with(&[], &KnownWrites { own: vec![first], ..KnownWrites::default() })?;
         }
 
-        let server = wal.identity().server;
-        let initial_members: BTreeSet<NodeId> = listed.iter().copied().chain([server]).collect();
-        let names: Vec<String> = initial_members.iter().map(NodeId::to_string).collect();
-        let hash = u64::from(crc32c::crc32c(names.join(",").as_bytes())) << 32;
-
         Ok(AmnesiaGuard {
-            server,
+            server: wal.identity().server,
             incarnation,
             timing,
             known: wal.known_writes().clone(),
@@ -263,10 +256,19 @@ impl AmnesiaGuard {
             save_at: None,
             members: Vec::new(),
             trusted: listed,
-            initial_members_hash: hash & INITIAL_MEMBERS_BITS,
+            initial_members_hash: None,
             waits_until: None,
             contacts: BTreeMap::new(),
         })
+    }
+
+    /// Tells the guard the members with which this server would found a cluster. There are none if it joins one.
+    #[must_use]
+    pub fn with_initial_members(self, initial: &Membership) -> AmnesiaGuard {
+        let names: Vec<String> = initial.servers().map(|server| server.to_string()).collect();
+        let hash = u64::from(crc32c::crc32c(names.join(",").as_bytes())) << 32;
+        let initial_members_hash = (!names.is_empty()).then_some(hash & INITIAL_MEMBERS_BITS);
+        AmnesiaGuard { initial_members_hash, ..self }
     }
 
     /// Returns the founding id of the cluster, if this server knows it.
@@ -276,7 +278,7 @@ impl AmnesiaGuard {
 
     /// Returns the founding id that this server should propose if it becomes the first leader.
     pub fn new_founding_id(&self, random: u64) -> FoundingId {
-        FoundingId(self.initial_members_hash | random & !INITIAL_MEMBERS_BITS)
+        FoundingId(self.initial_members_hash.unwrap_or_default() | random & !INITIAL_MEMBERS_BITS)
     }
 
     /// Notes the founding id of the cluster. Only the first one counts. A host calls this when its store has one.
@@ -300,7 +302,9 @@ impl AmnesiaGuard {
     pub fn note_sender(&mut self, received: &Received, now: Time) {
         let claims = received.header.claims;
         let Some(theirs) = claims.founding_id else { return };
-        if self.known.founding_id.is_some() {
+        let may_be_our_cluster =
+            self.initial_members_hash.is_none_or(|hash| hash == theirs.0 & INITIAL_MEMBERS_BITS);
+        if self.known.founding_id.is_some() || !may_be_our_cluster {
             return;
         }
 
@@ -309,9 +313,7 @@ impl AmnesiaGuard {
         if is_leader && !self.trusted.contains(&received.from) {
             self.trusted.push(received.from);
         }
-
-        let may_be_our_cluster = theirs.0 & INITIAL_MEMBERS_BITS == self.initial_members_hash;
-        if self.lacks(claims.of_receiver) && (may_be_our_cluster || self.waits_until.is_none()) {
+        if self.lacks(claims.of_receiver) {
             let wait = Span(self.timing.election().0.saturating_mul(LEADER_WAIT_TIMEOUTS));
             self.waits_until = Some(now.after(wait));
         }

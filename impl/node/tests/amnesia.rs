@@ -1,6 +1,8 @@
 //! Who may accuse a server of having lost data, and whom a new server believes.
 
-use raftlab_core::{Body, Index, LogId, Message, NodeId, Round, Span, Term, Time, Timing};
+use raftlab_core::{
+    Body, Index, LogId, Membership, Message, NodeId, Round, Span, Term, Time, Timing, Voters,
+};
 use raftlab_node::amnesia::{AmnesiaGuard, Claims, GuardError, WriteId};
 use raftlab_node::disk::MemoryDisk;
 use raftlab_node::kv::FoundingId;
@@ -90,32 +92,35 @@ fn a_new_server_believes_an_unknown_server_only_if_it_leads() {
     assert_eq!(guard.founding_id(), Some(THEIRS));
 }
 
-#[test]
-fn an_empty_server_waits_for_the_leader_of_a_cluster_that_remembers_it() {
-    let mut guard = guard(None);
-    guard.note_sender(&greeting(UNKNOWN, Some(OURS), WriteId::default()), Time(0));
-    assert!(!guard.is_waiting_for_leader(Time(0)));
-
-    let accusation = greeting(UNKNOWN, Some(OURS), LOST);
-    for now in [Time(100), Time(5000)] {
-        guard.note_sender(&accusation, now);
-        assert!(guard.is_waiting_for_leader(now));
-    }
-    assert!(!guard.is_waiting_for_leader(Time(5100)), "a stranger must not keep a new cluster from starting");
-
-    guard.note_sender(&Received { message: Some(heartbeat()), ..accusation.clone() }, Time(5100));
-    assert!(guard.receive(&accusation, Time(5100)).is_err());
+/// Returns the guard of an empty server with these initial members.
+fn initial_member(members: &[u64]) -> AmnesiaGuard {
+    guard(None).with_initial_members(&Membership::of(Voters::new(members.iter().copied().map(NodeId))))
 }
 
 #[test]
-fn an_empty_server_founds_no_cluster_while_it_hears_one_with_the_same_initial_members() {
-    let mut guard = guard(None);
+fn an_empty_server_waits_for_the_leader_of_a_cluster_with_the_same_initial_members() {
+    let mut guard = initial_member(&[1, 2, 3]);
     let accusation = greeting(UNKNOWN, Some(guard.new_founding_id(u64::MAX)), LOST);
     for now in [Time(100), Time(5000), Time(9000)] {
         guard.note_sender(&accusation, now);
     }
     assert!(guard.is_waiting_for_leader(Time(13_999)));
     assert!(!guard.is_waiting_for_leader(Time(14_000)));
+    assert_eq!(guard.receive(&accusation, Time(14_000)), Ok(false));
+
+    guard.note_sender(&Received { message: Some(heartbeat()), ..accusation.clone() }, Time(14_000));
+    assert!(guard.receive(&accusation, Time(14_000)).is_err());
+}
+
+#[test]
+fn an_empty_server_ignores_the_leader_of_a_cluster_with_other_initial_members() {
+    let theirs = initial_member(&[1, 2, 3, 4, 5]).new_founding_id(7);
+    let from_leader = Received { message: Some(heartbeat()), ..greeting(UNKNOWN, Some(theirs), LOST) };
+
+    let mut guard = initial_member(&[1, 2, 3]);
+    guard.note_sender(&from_leader, Time(0));
+    assert!(!guard.is_waiting_for_leader(Time(0)));
+    assert!(guard.is_from_stranger(&from_leader));
 }
 
 #[test]

@@ -226,7 +226,8 @@ impl Process {
             incarnation,
             options.peers.names().collect(),
             options.settings.timing,
-        )?;
+        )?
+        .with_initial_members(options.config.initial_membership());
         let codec = Codec::new(identity.cluster, own, incarnation, key.clone());
         let recording = options.record.as_deref().map(|dir| open_journal(dir, identity));
         let (journal, observer) = recording.transpose()?.unzip();

@@ -129,7 +129,8 @@ impl Host {
         if token.is_some_and(|token| backup::is_missing(&token, &config, &opened.durable)) {
             return Err(StartError::NoBackup(identity.server));
         }
-        let amnesia = AmnesiaGuard::start(&mut opened.wal, incarnation, listed, settings.timing)?;
+        let amnesia = AmnesiaGuard::start(&mut opened.wal, incarnation, listed, settings.timing)?
+            .with_initial_members(config.initial_membership());
         let store = match opened.durable.snapshot.as_deref() {
             None => Store::new(sessions_max, Peers::default()),
             snapshot => snapshots::load(&disk, snapshot)?,
@@ -139,7 +140,7 @@ impl Host {
         let mut node =
             Node::recover(config, opened.durable, store, settings, now, observer()).with_limits(limits);
         if let Some(candidate) = founding_id {
-            node = node.with_founding_id(candidate);
+            node = node.with_founding_id(amnesia.new_founding_id(candidate.0));
         }
         let snapshots = Snapshots::new(disk.clone());
         let log = (identity, segment_bytes);

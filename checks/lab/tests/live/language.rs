@@ -86,7 +86,11 @@ fn paste(cluster: &Lab, commands: &str) -> String {
 #[test]
 fn the_live_commands_of_the_readme_can_be_pasted_at_once() {
     let cluster = Lab::up_with("readme", &[]);
-    paste(&cluster, &readme_block("raftlab grow 5").replace("for 10s", "for 1s"));
+    // The diagnosis names the leader's death, and so exits with 1.
+    let commands = readme_block("raftlab grow 5")
+        .replace("for 10s", "for 1s")
+        .replace("diagnose runs/latest", "diagnose runs/latest || [ $? = 1 ]");
+    paste(&cluster, &commands);
 }
 
 #[test]

@@ -84,6 +84,8 @@ struct Operator<'a> {
     members: Vec<NodeId>,
     /// Initial voters of the present cluster. Every member has their addresses in its flags.
     founders: Vec<NodeId>,
+    /// Initial members of each cluster before that one.
+    earlier_founders: Vec<Vec<NodeId>>,
     /// Every server so far. Those that are not members are old machines.
     machines: BTreeSet<NodeId>,
     is_restored: bool,
@@ -146,6 +148,7 @@ impl Plan {
             random: Random::new(0),
             members: members.to_vec(),
             founders: members.to_vec(),
+            earlier_founders: Vec::new(),
             machines: known.iter().copied().collect(),
             is_restored: false,
             may_be_empty: false,
@@ -376,7 +379,7 @@ impl Operator<'_> {
     fn found(&mut self, procedure: &Procedure) {
         self.add(format!("{procedure}\n"));
         self.members = procedure.founders().unwrap_or_default().to_vec();
-        self.founders = self.members.clone();
+        self.earlier_founders.push(std::mem::replace(&mut self.founders, self.members.clone()));
         self.machines.extend(&self.members);
         self.is_restored = matches!(procedure, Procedure::Restore(_));
         self.may_be_empty = !self.is_restored;
@@ -384,6 +387,16 @@ impl Operator<'_> {
 
     /// Starts a new cluster. Old machines may boot before it, or after it.
     fn start_among_old_machines(&mut self) {
+        // Beside an old cluster with the same initial members, a first start cannot be told from the loss of all disks.
+        // So the operator stops the old machines until the new cluster has been founded, as the guide says.
+        if self.earlier_founders.contains(&self.founders) {
+            let old: Vec<_> =
+                self.machines.iter().copied().filter(|machine| !self.members.contains(machine)).collect();
+            self.add(each("halt", &old) + "try start all\n");
+            self.settle();
+            return self.boot_old_machines();
+        }
+
         if self.random.one_in(2) {
             self.boot_old_machines();
             self.pause(2000);

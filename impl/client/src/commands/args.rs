@@ -27,6 +27,7 @@ const EXITS: &str = "Exit codes: 0 success · 2 invalid flags · 65 invalid data
 
 /// Flags of every command.
 #[derive(Debug, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag of its own")]
 pub struct Common {
     /// Client addresses of servers; one is enough to find the leader [default: the running cluster, else 127.0.0.1:9001]
     #[arg(long, global = true, env = "RAFTLAB_ENDPOINTS", value_name = "HOST:PORT,…")]

@@ -61,7 +61,7 @@ pub fn check_directories(options: &Options) -> Result<(), StartError> {
     let has_inner_log =
         Directory::open_unlocked(&inner).and_then(|disk| wal::is_new(&disk)).is_ok_and(|is_new| !is_new);
     let would_start_anew =
-        Directory::open_unlocked(&options.log_dir()).and_then(|disk| wal::is_new(&disk)).unwrap_or(true);
+        Directory::open_unlocked(options.log_dir()).and_then(|disk| wal::is_new(&disk)).unwrap_or(true);
     if has_inner_log && would_start_anew {
         return Err(StartError::OtherLogDir { found: inner, given: options.log_dir() });
     }

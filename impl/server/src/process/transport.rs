@@ -254,7 +254,7 @@ impl Port {
             match datagram {
                 Datagram::Out(_, address, bytes) => _ = self.send_bytes(&bytes, address),
                 Datagram::In(received, source, bytes) => {
-                    self.deliver(core, self.accept(*received, source, bytes))
+                    self.deliver(core, self.accept(*received, source, bytes));
                 }
             }
         }
@@ -301,7 +301,7 @@ impl Port {
             Delivery::Immediate => return self.accept(received, source, bytes.len()),
             Delivery::Lost => {}
             Delivery::Delayed(delays) => {
-                self.hold_back(&Datagram::In(received.into(), source, bytes.len()), delays)
+                self.hold_back(&Datagram::In(received.into(), source, bytes.len()), delays);
             }
         }
         None

@@ -432,3 +432,23 @@ fn servers_that_start_as_followers_and_never_have_a_leader() {
     });
     assert!(diagnosis.to_string().contains("no leader in all of the observed time"), "{diagnosis}");
 }
+
+#[test]
+fn candidates_are_not_isolated_while_their_leader_is_paused() {
+    // Like Consul's, these servers do not say when they last heard from each other. Their first elections fail.
+    let diagnosis = cluster(|ms, server, sample| {
+        sample["peers"] = Value::Null;
+        sample["voters"] = Value::Null;
+        match (server, ms) {
+            ("n1", 1000..7000) => sample["reachable"] = json!(false),
+            ("n2" | "n3", 2000..7400) => {
+                sample["role"] = json!("candidate");
+                sample["leader"] = Value::Null;
+            }
+            (_, 7400..) => n2_leads(server, 5, sample),
+            _ => {}
+        }
+    });
+    assert_eq!(named(&diagnosis), ["leader-paused"], "{diagnosis}");
+    assert!(!diagnosis.to_string().contains("was isolated"), "{diagnosis}");
+}

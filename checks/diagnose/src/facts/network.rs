@@ -100,14 +100,19 @@ fn without_contact(facts: &Facts, server: &Server, sample: &Sample) -> Option<Is
 fn without_leader(facts: &Facts, server: &Server, sample: &Sample) -> Option<Isolation> {
     let peers = sample.peers.as_deref().unwrap_or_default();
     let is_disconnected = !peers.is_empty() && peers.iter().all(|peer| peer.is_connected == Some(false));
+    // A leader that does not answer explains by itself why the others start elections.
+    let is_leader_silent = |at_us| facts.leader_at(at_us).is_some_and(|leader| leader.is_silent(at_us));
     let is_isolated = match facts.leader_at(sample.at_us) {
-        Some(leader) => leader.name != server.name,
+        Some(leader) => leader.name != server.name && !is_leader_silent(sample.at_us),
         None => is_disconnected && facts.others(server).any(|other| other.at(sample.at_us).is_some()),
     };
     (is_isolated && sample.role.is_some_and(campaigns)).then(|| {
         // While it was paused, it was not isolated.
-        let was_otherwise =
-            |then: &Sample| then.hangs == Some(true) || then.reachable && !then.role.is_some_and(campaigns);
+        let was_otherwise = |then: &Sample| {
+            then.hangs == Some(true)
+                || is_leader_silent(then.at_us)
+                || then.reachable && !then.role.is_some_and(campaigns)
+        };
         let led = server.samples.iter().rfind(|then| then.at_us < sample.at_us && was_otherwise(then));
         Isolation::until(sample, led.map_or(0, |led| sample.at_us - led.at_us) / 1000, false, false)
     })
